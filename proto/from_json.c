@@ -172,9 +172,13 @@ static int pack_text(struct packer *packer, const ProtobufCFieldDescriptor *fiel
         return sr_err_set(packer->err, SR_INVALID, "a text is expected");
     }
     struct sr_bytes text = sr_json_read_text(&packer->reader, &packer->text);
+    bool is_string = field->type == PROTOBUF_C_TYPE_STRING;
+    if (is_string && text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
+        return sr_err_set(packer->err, SR_INVALID, "it has a zero byte"); /* as in message.c */
+    }
     append_tag(packer->out, field, WIRE_BYTES);
     size_t begin = begin_length(packer->out);
-    if (field->type == PROTOBUF_C_TYPE_STRING) {
+    if (is_string) {
         sr_buf_append(packer->out, text.data, text.size);
     } else if (!sr_base64_decode(text, packer->out)) {
         return sr_err_set(packer->err, SR_INVALID, "not base64");

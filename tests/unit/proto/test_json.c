@@ -355,6 +355,18 @@ static void a_nested_field_has_its_path(void **state)
     assert_txn_error(deep, "not JSON: it is nested too deep, at byte 105");
 }
 
+static void a_text_has_no_zero_byte(void **state)
+{
+    (void)state;
+    struct sr_buf out = {0};
+    struct sr_err err = {0};
+    assert_int_equal(sr_from_json(&etcdserverpb__member_add_request__descriptor,
+                                  sr_bytes_of("{\"peerURLs\":[\"\",\"a\\u0000b\"]}"), &out, &err),
+                     SR_INVALID);
+    assert_string_equal(err.text, "peerURLs: it has a zero byte");
+    sr_buf_close(&out);
+}
+
 static void values_that_come_piece_by_piece(void **state)
 {
     (void)state;
@@ -385,6 +397,7 @@ int main(void)
         cmocka_unit_test(whatever_names_and_numbers_clients_write),
         cmocka_unit_test(what_is_wrong_is_named),
         cmocka_unit_test(a_nested_field_has_its_path),
+        cmocka_unit_test(a_text_has_no_zero_byte),
         cmocka_unit_test(values_that_come_piece_by_piece),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
