@@ -216,6 +216,9 @@
 /* Full backups in the catalogue, of all targets. Each takes about 200 bytes, and every change packs
  * the whole catalogue again. */
 #define SR_BACKUP_ENTRIES_MAX 1024
+/* Manifests under earlier names of targets that a full one vouches for: entries, and last changes.
+ */
+#define SR_BACKUP_RENAMED_MAX (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX)
 /* Archive secrets from before a removal. Their public halves still tell which archives are our own,
  * for as long as these may be kept: who replaces three members each month has 36 removals a year.
  * Each takes 100 bytes of the manifest of a snapshot. */

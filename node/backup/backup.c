@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/level.h"
 #include "storage/backup/signers.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -166,17 +167,59 @@ static char *unconst(const char *text)
     return cast.out;
 }
 
+static bool is_configured(const struct sr_config_offsite *config, const char *target)
+{
+    for (size_t i = 0; i < config->targets_count; i++) {
+        if (strcmp(config->targets[i].name, target) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* This target may have had another name. Nothing follows the backups of that name, so nothing else
+ * would vouch for them once their key is a former one (decision 0041). Returns how many there are.
+ */
+static size_t list_renamed(const struct sr_config_offsite *config,
+                           const Strongroom__OffsiteRecord *record,
+                           ProtobufCBinaryData digests[SR_BACKUP_RENAMED_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < record->n_entry; i++) {
+        if (!is_configured(config, record->entry[i]->target)) {
+            digests[count++] = record->entry[i]->manifest_sha256;
+        }
+    }
+    for (size_t i = 0; i < record->n_chain && count < SR_BACKUP_RENAMED_MAX; i++) {
+        const Strongroom__OffsiteChain *chain = record->chain[i];
+        if (chain->kind == SR_ARCHIVE_CHANGES && chain->last_sequence > 0 &&
+            !is_configured(config, chain->target)) {
+            digests[count++] = chain->last_manifest_sha256;
+        }
+    }
+    return count;
+}
+
 /* Read the catalogue after the secret. So it already names the key that the secret has replaced. */
 static int sign(struct sr_backup *backup, struct sr_manifest_draft *draft,
                 const struct sr_archive_secret *secret, struct sr_buf *ret_file, struct sr_err *err)
 {
+    const struct sr_backup_context *context = backup->context;
     Strongroom__OffsiteRecord *record = NULL;
-    int status = sr_store_backups(backup->context->store, &record, err);
-    if (status == SR_OK) {
-        sr_signers_tell(draft, record, secret->public_key);
-        status = sr_manifest_sign(&draft->manifest, secret->signing_seed, ret_file,
-                                  backup->manifest_sha256, err);
+    int status = sr_store_backups(context->store, &record, err);
+    if (status != SR_OK) {
+        return status;
     }
+    sr_signers_tell(draft, record, secret->public_key);
+    Strongroom__Manifest manifest = draft->manifest;
+    ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
+    if (backup->kind == SR_ARCHIVE_FULL && manifest.n_former_keys > 0 &&
+        context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_LEASES) {
+        manifest.n_renamed_sha256 = list_renamed(context->config, record, renamed);
+        manifest.renamed_sha256 = renamed;
+    }
+    status =
+        sr_manifest_sign(&manifest, secret->signing_seed, ret_file, backup->manifest_sha256, err);
     strongroom__offsite_record__free_unpacked(record, NULL);
     return status;
 }

@@ -180,6 +180,10 @@ static int check_former(const Strongroom__Manifest *manifest, struct sr_err *err
         good = manifest->former_keys[i]->public_key.len == SR_SIGNING_BYTES &&
                manifest->former_keys[i]->signature.len == SR_SIGNATURE_BYTES;
     }
+    for (size_t i = 0; good && i < manifest->n_renamed_sha256; i++) {
+        good = manifest->kind == SR_ARCHIVE_FULL && i < SR_BACKUP_RENAMED_MAX &&
+               manifest->renamed_sha256[i].len == SR_MANIFEST_HASH_BYTES;
+    }
     return good ? SR_OK : wrong(err, "what it says of keys and changes before is impossible");
 }
 

@@ -77,15 +77,17 @@ static unsigned digit_of(char character)
 }
 
 /* Read between @least and @most digits, as many as there are. */
-static bool take_number(const char **at, unsigned base, size_t least, size_t most, uint64_t *ret)
+static inline bool take_number(const char **at, unsigned base, size_t least, size_t most,
+                               uint64_t *ret)
 {
+    const char *text = *at;
+    uint64_t number = 0;
     size_t count = 0;
-    *ret = 0;
-    while (count < most && digit_of(**at) < base) {
-        *ret = *ret * base + digit_of(**at);
-        (*at)++;
-        count++;
+    for (; count < most && digit_of(text[count]) < base; count++) {
+        number = number * base + digit_of(text[count]);
     }
+    *at = text + count;
+    *ret = number;
     return count >= least;
 }
 

@@ -237,21 +237,47 @@ void sr_plan_pass_over(struct sr_planning *planning, struct sr_manifest *manifes
 
 /* ---- What is named ---- */
 
-static size_t find_named(const struct sr_planning *planning,
-                         const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
+/* The digests are sorted. *ret_at is the offset where @sha256 is, or where it belongs. */
+static bool find_named(const struct sr_planning *planning,
+                       const uint8_t sha256[SR_MANIFEST_HASH_BYTES], size_t *ret_at)
 {
-    size_t at = 0;
-    while (at < planning->named.size &&
-           memcmp(planning->named.data + at, sha256, SR_MANIFEST_HASH_BYTES) != 0) {
-        at += SR_MANIFEST_HASH_BYTES;
+    size_t low = 0;
+    size_t high = planning->named.size / SR_MANIFEST_HASH_BYTES;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        *ret_at = middle * SR_MANIFEST_HASH_BYTES;
+        int order = memcmp(planning->named.data + *ret_at, sha256, SR_MANIFEST_HASH_BYTES);
+        if (order == 0) {
+            return true;
+        }
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
     }
-    return at;
+    *ret_at = low * SR_MANIFEST_HASH_BYTES;
+    return false;
 }
 
 static void name(struct sr_planning *planning, const uint8_t *sha256)
 {
-    if (find_named(planning, sha256) == planning->named.size) {
-        sr_buf_append(&planning->named, sha256, SR_MANIFEST_HASH_BYTES);
+    struct sr_buf *named = &planning->named;
+    size_t at = 0;
+    if (!find_named(planning, sha256, &at)) {
+        size_t behind = named->size - at;
+        (void)sr_buf_extend(named, SR_MANIFEST_HASH_BYTES);
+        memmove(named->data + at + SR_MANIFEST_HASH_BYTES, named->data + at, behind);
+        memcpy(named->data + at, sha256, SR_MANIFEST_HASH_BYTES);
+    }
+}
+
+/* Backups under another name of the target have sequences of their own, and may be anywhere in the
+ * list. So they are named before any is judged. */
+static void name_renamed(struct sr_planning *planning, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *said = manifest->said;
+    if (said->n_renamed_sha256 > 0 && sr_plan_by(planning, manifest) == SR_PLAN_BY_SIGNER) {
+        for (size_t i = 0; i < said->n_renamed_sha256; i++) {
+            name(planning, said->renamed_sha256[i].data);
+        }
     }
 }
 
@@ -271,26 +297,30 @@ static void name_all(struct sr_planning *planning, const Strongroom__Manifest *s
 /* Whether it was named. Nobody names it once more: newer ones have been looked at before. */
 static bool take_named(struct sr_planning *planning, const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
 {
-    size_t at = find_named(planning, sha256);
-    if (at == planning->named.size) {
+    struct sr_buf *named = &planning->named;
+    size_t at = 0;
+    if (!find_named(planning, sha256, &at)) {
         return false;
     }
-    planning->named.size -= SR_MANIFEST_HASH_BYTES;
-    memmove(planning->named.data + at, planning->named.data + planning->named.size,
-            SR_MANIFEST_HASH_BYTES);
+    named->size -= SR_MANIFEST_HASH_BYTES;
+    memmove(named->data + at, named->data + at + SR_MANIFEST_HASH_BYTES, named->size - at);
     return true;
 }
 
 bool sr_plan_is_believed(struct sr_planning *planning, const struct sr_manifest *manifest)
 {
+    size_t at = 0;
     return sr_plan_by(planning, manifest) == SR_PLAN_BY_SIGNER ||
-           find_named(planning, manifest->sha256) < planning->named.size;
+           find_named(planning, manifest->sha256, &at);
 }
 
 size_t sr_plan_believe(struct sr_planning *planning, struct sr_manifest **list, size_t count)
 {
     bool *believed = sr_calloc(count + 1, sizeof(*believed));
     size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        name_renamed(planning, list[i]);
+    }
     for (size_t i = count; i-- > 0;) {
         bool is_named = take_named(planning, list[i]->sha256);
         believed[i] = is_named || sr_plan_by(planning, list[i]) == SR_PLAN_BY_SIGNER;

@@ -177,14 +177,6 @@ static inline uint64_t draw_time(struct years *years, const struct sr_backup_win
     return time_ms < window->from_ms || time_ms > window->until_ms ? window->from_ms : time_ms;
 }
 
-/* The target has a name again that it had before, and nothing by the present key under it yet:
- * those by former keys are named by nobody (decision 0041). A snapshot is due at once. */
-static inline bool is_unnamed(const struct years *years, const Strongroom__OffsiteRecord *record,
-                              const Strongroom__OffsiteEntry *newest)
-{
-    return years->names >= NAMES_COUNT && newest != NULL && !sr_backup_can_open(record, newest);
-}
-
 /* Any revision, and any time, that the status of the cluster promises. */
 static inline void check_living(struct years *years)
 {
@@ -197,8 +189,7 @@ static inline void check_living(struct years *years)
     if (newest != NULL && sr_backup_can_open(record, newest) && chance(years, 2) == 0) {
         wish.public_key = record->public_key.data; /* it has signed a snapshot */
     }
-    if (!sr_backup_window(record, name, &window) || years->place.away || years->harmed > 0 ||
-        is_unnamed(years, record, newest)) {
+    if (!sr_backup_window(record, name, &window) || years->place.away || years->harmed > 0) {
         years->counts.impossible++;
         world_record_free(record);
         return;

@@ -98,6 +98,24 @@ static void test_members_are_removed_again_and_again(void **state)
     world_close(world);
 }
 
+static void test_what_has_an_earlier_name_of_the_target_is_restored(void **state)
+{
+    static char name[] = "near";
+    struct world *world = backup_world();
+    (void)state;
+    world->target.name = name;
+    world_run(world, MINUTE, SECOND);
+    ship_changes(world, 5);
+    world_reseal(world);
+    ship_changes(world, 5);
+    struct sr_plan *plan = shipped_plan_ok(world, &anything);
+    assert_string_equal(plan->full[0]->said->target, "far");
+    assert_int_equal(plan->foreign, 0);
+    sr_plan_free(plan);
+    expect_all(world, NULL);
+    world_close(world);
+}
+
 /* Snapshots are kept for years. Each knows all keys before its own, changes the newest of them. */
 static void test_many_removals_between_two_snapshots(void **state)
 {
@@ -368,6 +386,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_was_shipped_before_is_restored),
         cmocka_unit_test(test_members_are_removed_again_and_again),
+        cmocka_unit_test(test_what_has_an_earlier_name_of_the_target_is_restored),
         cmocka_unit_test(test_many_removals_between_two_snapshots),
         cmocka_unit_test(test_what_was_dropped_and_is_locked_is_offered),
         cmocka_unit_test(test_before_there_is_a_snapshot_by_the_new_key),
