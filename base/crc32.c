@@ -1,17 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "base/crc32.h"
 
-#define POLYNOMIAL UINT32_C(0xedb88320)
+#include <isa-l/crc.h>
+#include <limits.h>
+
+#include "base/check.h"
 
 uint32_t sr_crc32(const void *data, size_t size)
 {
-    const uint8_t *bytes = data;
-    uint32_t crc = UINT32_MAX;
-    for (size_t i = 0; i < size; i++) {
-        crc ^= bytes[i];
-        for (int bit = 0; bit < 8; bit++) {
-            crc = (crc & 1) != 0 ? crc >> 1 ^ POLYNOMIAL : crc >> 1;
-        }
-    }
-    return ~crc;
+    return crc32_gzip_refl(0, data, size);
+}
+
+uint32_t sr_crc32c(uint32_t crc, const void *data, size_t size)
+{
+    sr_check(size <= INT_MAX);
+    union {
+        const void *in;
+        unsigned char *out; /* ISA-L has no const here, but does not write */
+    } bytes = {.in = data};
+    return ~crc32_iscsi(bytes.out, (int)size, ~crc);
 }

@@ -1,27 +1,31 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs while it reads, so there is no message in between that would take memory.
+ * Walks the tree of the JSON beside the descriptor of the message, and packs what it finds.
  */
 #include "proto/from_json.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/base64.h"
 #include "base/check.h"
 #include "base/json_reader.h"
+#include "proto/limits.h"
 
 enum wire_type { WIRE_VARINT = 0, WIRE_BYTES = 2 };
 
 #define VARINT_BYTES_MAX 10
+#define PATH_FIELDS_MAX  12
 
 struct packer {
-    struct sr_json_reader reader;
-    struct sr_buf text; /* of the value or the name that is being read */
+    struct sr_json_tree tree;
+    unsigned depth; /* messages that we are inside of */
     struct sr_buf *out;
     struct sr_err *err;
 };
 
-static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor *descriptor);
+static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor *descriptor,
+                        json_t *json);
 
 /* ---- The wire ---- */
 
@@ -102,76 +106,72 @@ static bool fit_whole(ProtobufCType type, const struct whole *whole, uint64_t *r
     return whole->is_negative ? has_sign && whole->size <= most + 1 : whole->size <= most;
 }
 
-static int pack_whole(struct packer *packer, const ProtobufCFieldDescriptor *field)
+/* What goes on the wire for @json, a number or a text. False: a field of @type cannot hold it. */
+static bool read_whole(const struct packer *packer, ProtobufCType type, const json_t *json,
+                       uint64_t *ret)
 {
-    enum sr_json_kind kind = sr_json_peek(&packer->reader);
-    struct whole whole;
-    uint64_t value = 0;
-    if (kind != SR_JSON_NUMBER && kind != SR_JSON_TEXT) {
-        return sr_err_set(packer->err, SR_INVALID, "a number is expected");
-    }
-    struct sr_bytes digits = kind == SR_JSON_TEXT
-                                 ? sr_json_read_text(&packer->reader, &packer->text)
-                                 : sr_json_read_number(&packer->reader);
-    if (packer->reader.failed == NULL &&
-        (!parse_whole(digits, &whole) || !fit_whole(field->type, &whole, &value))) {
-        return sr_err_set(packer->err, SR_INVALID, "not a whole number that it can hold");
-    }
+    json_int_t number = json_integer_value(json);
+    struct whole whole = {number < 0, number < 0 ? -(uint64_t)number : (uint64_t)number};
+    struct sr_bytes digits =
+        json_is_string(json) ? sr_json_utf8(json) : sr_json_large(&packer->tree, json);
+    return (json_is_integer(json) || parse_whole(digits, &whole)) && fit_whole(type, &whole, ret);
+}
+
+static int pack_varint(struct packer *packer, const ProtobufCFieldDescriptor *field, uint64_t value)
+{
     append_tag(packer->out, field, WIRE_VARINT);
     append_varint(packer->out, value);
     return SR_OK;
 }
 
-static int pack_enum(struct packer *packer, const ProtobufCFieldDescriptor *field)
+static int pack_whole(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
-    struct whole whole;
-    uint64_t number = 0;
-    if (sr_json_peek(&packer->reader) == SR_JSON_NUMBER) {
-        struct sr_bytes digits = sr_json_read_number(&packer->reader);
-        if (packer->reader.failed == NULL &&
-            (!parse_whole(digits, &whole) || !fit_whole(PROTOBUF_C_TYPE_INT32, &whole, &number))) {
-            return sr_err_set(packer->err, SR_INVALID, "not the number of a choice");
-        }
-    } else if (sr_json_peek(&packer->reader) == SR_JSON_TEXT) {
-        const ProtobufCEnumDescriptor *choices = field->descriptor;
-        struct sr_bytes name = sr_json_read_text(&packer->reader, &packer->text);
-        unsigned i = 0;
-        while (i < choices->n_values &&
-               !sr_bytes_equal(name, sr_bytes_of(choices->values[i].name))) {
-            i++;
-        }
-        if (i == choices->n_values) {
-            return sr_err_set(packer->err, SR_INVALID, "it has no choice of this name");
-        }
-        number = (uint64_t)choices->values[i].value;
-    } else {
+    uint64_t value = 0;
+    if (!json_is_number(json) && !json_is_string(json)) {
+        return sr_err_set(packer->err, SR_INVALID, "a number is expected");
+    }
+    if (!read_whole(packer, field->type, json, &value)) {
+        return sr_err_set(packer->err, SR_INVALID, "not a whole number that it can hold");
+    }
+    return pack_varint(packer, field, value);
+}
+
+static int pack_enum(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
+{
+    if (json_is_number(json)) {
+        uint64_t number = 0;
+        return read_whole(packer, PROTOBUF_C_TYPE_INT32, json, &number)
+                   ? pack_varint(packer, field, number)
+                   : sr_err_set(packer->err, SR_INVALID, "not the number of a choice");
+    }
+    if (!json_is_string(json)) {
         return sr_err_set(packer->err, SR_INVALID, "the name of a choice is expected");
     }
-    append_tag(packer->out, field, WIRE_VARINT);
-    append_varint(packer->out, number);
-    return SR_OK;
+    const ProtobufCEnumDescriptor *choices = field->descriptor;
+    for (unsigned i = 0; i < choices->n_values; i++) {
+        if (sr_bytes_equal(sr_json_utf8(json), sr_bytes_of(choices->values[i].name))) {
+            return pack_varint(packer, field, (uint64_t)choices->values[i].value);
+        }
+    }
+    return sr_err_set(packer->err, SR_INVALID, "it has no choice of this name");
 }
 
 /* ---- Other fields ---- */
 
-static int pack_bool(struct packer *packer, const ProtobufCFieldDescriptor *field)
+static int pack_bool(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
-    enum sr_json_kind kind = sr_json_peek(&packer->reader);
-    if (kind != SR_JSON_TRUE && kind != SR_JSON_FALSE) {
+    if (!json_is_boolean(json)) {
         return sr_err_set(packer->err, SR_INVALID, "true or false is expected");
     }
-    sr_json_skip(&packer->reader);
-    append_tag(packer->out, field, WIRE_VARINT);
-    append_varint(packer->out, kind == SR_JSON_TRUE);
-    return SR_OK;
+    return pack_varint(packer, field, json_is_true(json));
 }
 
-static int pack_text(struct packer *packer, const ProtobufCFieldDescriptor *field)
+static int pack_text(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
-    if (sr_json_peek(&packer->reader) != SR_JSON_TEXT) {
+    if (!json_is_string(json)) {
         return sr_err_set(packer->err, SR_INVALID, "a text is expected");
     }
-    struct sr_bytes text = sr_json_read_text(&packer->reader, &packer->text);
+    struct sr_bytes text = sr_json_utf8(json);
     bool is_string = field->type == PROTOBUF_C_TYPE_STRING;
     if (is_string && text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
         return sr_err_set(packer->err, SR_INVALID, "it has a zero byte"); /* as in message.c */
@@ -187,57 +187,53 @@ static int pack_text(struct packer *packer, const ProtobufCFieldDescriptor *fiel
     return SR_OK;
 }
 
-static int pack_nested(struct packer *packer, const ProtobufCFieldDescriptor *field)
+static int pack_nested(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
     append_tag(packer->out, field, WIRE_BYTES);
     size_t begin = begin_length(packer->out);
-    int status = pack_message(packer, field->descriptor);
+    packer->depth++;
+    int status = pack_message(packer, field->descriptor, json);
+    packer->depth--;
     end_length(packer->out, begin);
     return status;
 }
 
 /* One value, of a field that may have several. */
-static int pack_value(struct packer *packer, const ProtobufCFieldDescriptor *field)
+static int pack_value(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
     switch (field->type) {
     case PROTOBUF_C_TYPE_MESSAGE:
-        return pack_nested(packer, field);
+        return pack_nested(packer, field, json);
     case PROTOBUF_C_TYPE_STRING:
     case PROTOBUF_C_TYPE_BYTES:
-        return pack_text(packer, field);
+        return pack_text(packer, field, json);
     case PROTOBUF_C_TYPE_BOOL:
-        return pack_bool(packer, field);
+        return pack_bool(packer, field, json);
     case PROTOBUF_C_TYPE_ENUM:
-        return pack_enum(packer, field);
+        return pack_enum(packer, field, json);
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
     case PROTOBUF_C_TYPE_UINT64:
-        return pack_whole(packer, field);
+        return pack_whole(packer, field, json);
     default:
         sr_check(!"a type that no message of the API has");
         return SR_INTERNAL;
     }
 }
 
-static int pack_field(struct packer *packer, const ProtobufCFieldDescriptor *field)
+static int pack_field(struct packer *packer, const ProtobufCFieldDescriptor *field, json_t *json)
 {
-    struct sr_json_reader *reader = &packer->reader;
-    if (sr_json_peek(reader) == SR_JSON_NULL) {
-        sr_json_skip(reader);
-        return SR_OK;
-    }
     if (field->label != PROTOBUF_C_LABEL_REPEATED) {
-        return pack_value(packer, field);
+        return pack_value(packer, field, json);
     }
-    if (sr_json_peek(reader) != SR_JSON_ARRAY) {
+    if (!json_is_array(json)) {
         return sr_err_set(packer->err, SR_INVALID, "an array is expected");
     }
-    sr_json_enter(reader);
     int status = SR_OK;
-    while (status == SR_OK && sr_json_has_more(reader)) {
-        status = pack_value(packer, field);
+    for (size_t i = 0; status == SR_OK && i < json_array_size(json); i++) {
+        status = pack_value(packer, field, json_array_get(json, i));
     }
     return status;
 }
@@ -290,57 +286,68 @@ static bool is_given_twice(const ProtobufCMessageDescriptor *descriptor,
     return is_twice;
 }
 
-static int pack_member(struct packer *packer, const ProtobufCMessageDescriptor *descriptor,
-                       uint64_t *given)
+/* Of a long path, an error names only the beginning: the reason has to fit, too. */
+static int name_field(const struct packer *packer, const ProtobufCFieldDescriptor *field,
+                      int status)
 {
-    struct sr_bytes name = sr_json_read_name(&packer->reader, &packer->text);
-    const ProtobufCFieldDescriptor *field = find_field(descriptor, name);
-    if (field == NULL) {
-        sr_json_skip(&packer->reader);
-        return SR_OK;
-    }
-    bool is_null = sr_json_peek(&packer->reader) == SR_JSON_NULL;
-    int status = !is_null && is_given_twice(descriptor, field, given)
-                     ? sr_err_set(packer->err, SR_INVALID, "given twice, or beside another choice")
-                     : pack_field(packer, field);
-    if (status != SR_OK) {
+    if (packer->depth < PATH_FIELDS_MAX) {
         sr_err_prefix(packer->err, "%s", field->name);
     }
     return status;
 }
 
-static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor *descriptor)
+static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor *descriptor,
+                        json_t *json)
 {
-    uint64_t given = 0;
-    int status = SR_OK;
-    if (sr_json_peek(&packer->reader) != SR_JSON_OBJECT) {
+    if (!json_is_object(json)) {
         return sr_err_set(packer->err, SR_INVALID, "an object is expected");
     }
-    sr_json_enter(&packer->reader);
-    while (status == SR_OK && packer->reader.failed == NULL && sr_json_has_more(&packer->reader)) {
-        status = pack_member(packer, descriptor, &given);
+    if (packer->depth == SR_MESSAGE_DEPTH_MAX) {
+        return sr_err_set(packer->err, SR_INVALID, "nested deeper than %d levels",
+                          SR_MESSAGE_DEPTH_MAX);
     }
-    return status;
+    uint64_t given = 0;
+    for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at)) {
+        const ProtobufCFieldDescriptor *field =
+            find_field(descriptor, sr_bytes_of(json_object_iter_key(at)));
+        json_t *value = json_object_iter_value(at);
+        if (field == NULL || json_is_null(value)) {
+            continue;
+        }
+        int status =
+            is_given_twice(descriptor, field, &given)
+                ? sr_err_set(packer->err, SR_INVALID, "given twice, or beside another choice")
+                : pack_field(packer, field, value);
+        if (status != SR_OK) {
+            return name_field(packer, field, status);
+        }
+    }
+    return SR_OK;
+}
+
+static bool is_blank(struct sr_bytes text)
+{
+    while (text.size > 0 && isspace(text.data[text.size - 1])) {
+        text.size--;
+    }
+    return text.size == 0;
 }
 
 int sr_from_json(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes json,
                  struct sr_buf *out, struct sr_err *err)
 {
-    size_t before = out->size;
-    struct packer packer = {.reader = {.text = json}, .out = out, .err = err};
-    enum sr_json_kind kind = sr_json_peek(&packer.reader);
-    int status = SR_OK;
-    if (kind == SR_JSON_NULL) {
-        sr_json_skip(&packer.reader);
-    } else if (packer.reader.at < json.size) {
-        status = pack_message(&packer, descriptor);
+    if (is_blank(json)) {
+        return SR_OK;
     }
-    if (packer.reader.failed != NULL) {
-        status = sr_json_status(&packer.reader, err);
+    size_t before = out->size;
+    struct packer packer = {.out = out, .err = err};
+    int status = sr_json_parse(json, &packer.tree, err);
+    if (status == SR_OK && !json_is_null(packer.tree.root)) {
+        status = pack_message(&packer, descriptor, packer.tree.root);
     }
     if (status != SR_OK) {
         out->size = before;
     }
-    sr_buf_wipe(&packer.text);
+    json_decref(packer.tree.root);
     return status;
 }

@@ -8,6 +8,7 @@
 #include "storage/etcd/hash.h"
 
 #include "base/alloc.h"
+#include "base/crc32.h"
 #include "storage/etcd/pair.h"
 
 /* A view holds pages that LMDB could use again: after so many lookups there is a new one. */
@@ -21,23 +22,6 @@ struct hashing {
     bool all_dead;    /* no key is alive at the wanted revision */
     struct sr_buf value;
 };
-
-uint32_t sr_crc32c(uint32_t crc, const void *data, size_t size)
-{
-    /* The polynomial 0x1EDC6F41, reversed, for four bits at a time. */
-    static const uint32_t table[16] = {0x00000000, 0x105ec76f, 0x20bd8ede, 0x30e349b1,
-                                       0x417b1dbc, 0x5125dad3, 0x61c69362, 0x7198540d,
-                                       0x82f63b78, 0x92a8fc17, 0xa24bb5a6, 0xb21572c9,
-                                       0xc38d26c4, 0xd3d3e1ab, 0xe330a81a, 0xf36e6f75};
-    const uint8_t *bytes = data;
-    crc = ~crc;
-    for (size_t i = 0; i < size; i++) {
-        crc ^= bytes[i];
-        crc = table[crc & 15] ^ crc >> 4;
-        crc = table[crc & 15] ^ crc >> 4;
-    }
-    return ~crc;
-}
 
 static int renew_view(struct hashing *hashing, struct sr_err *err)
 {

@@ -28,7 +28,4 @@ struct sr_etcd_hash {
 int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *stopping,
                  struct sr_etcd_hash *ret, struct sr_err *err);
 
-/* Continue a CRC-32C over @size more bytes; it begins with 0. */
-uint32_t sr_crc32c(uint32_t crc, const void *data, size_t size);
-
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Parses credentials in two formats: lines of "name = value" in sections, and a JSON object. Both
- * are parsed in place, in secret memory, because a library would leave copies elsewhere.
+ * Parses credentials in two formats: lines of "name = value" in sections, and a JSON object.
+ * Lines are parsed in place, in secret memory. The tree of the JSON is wiped.
  */
 #include <ctype.h>
 #include <stdbool.h>
@@ -11,6 +11,7 @@
 #include <time.h>
 
 #include "base/buf.h"
+#include "base/json_reader.h"
 #include "base/secret.h"
 #include "storage/target/credentials.h"
 
@@ -140,132 +141,33 @@ static int parse_lines(struct sr_bytes text, const char *profile, struct sr_cred
 
 /* ---- JSON ---- */
 
-#define NO_CREDENTIAL 1
-#define DEPTH_MAX     4
-
-static void skip_space(struct sr_reader *in)
-{
-    while (sr_reader_left(in) > 0 && strchr(" \t\r\n", in->data[in->offset]) != NULL &&
-           in->data[in->offset] != 0) {
-        in->offset++;
-    }
-}
-
-static bool expect(struct sr_reader *in, char wanted)
-{
-    skip_space(in);
-    return sr_read_u8(in) == (uint8_t)wanted && !in->failed;
-}
-
-/* The character after a backslash. Escapes that no credential needs give a character that is
- * invalid in one. */
-static char unescape(struct sr_reader *in)
-{
-    static const char from[] = "\"\\/";
-    uint8_t escaped = sr_read_u8(in);
-    if (escaped == 'u') {
-        struct sr_bytes digits = sr_read_bytes(in, 4);
-        char text[5] = {0};
-        if (digits.size == 4) {
-            memcpy(text, digits.data, 4);
-        }
-        bool is_number = strspn(text, "0123456789abcdefABCDEF") == 4;
-        unsigned long value = is_number ? strtoul(text, NULL, 16) : 0;
-        return (char)(value > 0 && value < 0x7f ? value : NO_CREDENTIAL);
-    }
-    return (char)(escaped != 0 && strchr(from, escaped) != NULL ? escaped : NO_CREDENTIAL);
-}
-
-/* Read a string into @out, at most @size_max bytes. */
-static bool read_string(struct sr_reader *in, char *out, size_t size_max, size_t *ret_size)
-{
-    size_t size = 0;
-    if (!expect(in, '"')) {
-        return false;
-    }
-    for (;;) {
-        uint8_t c = sr_read_u8(in);
-        if (in->failed || c < ' ') {
-            return false;
-        }
-        if (c == '"') {
-            *ret_size = size;
-            return true;
-        }
-        if (c == '\\') {
-            c = (uint8_t)unescape(in);
-        }
-        if (c == 0 || size == size_max) {
-            return false;
-        }
-        out[size++] = (char)c;
-    }
-}
-
-/* Skip a number, true, false or null. */
-static bool skip_word(struct sr_reader *in)
-{
-    size_t begin = in->offset;
-    while (sr_reader_left(in) > 0 &&
-           (isalnum(in->data[in->offset]) || strchr("+-.", in->data[in->offset]) != NULL) &&
-           in->data[in->offset] != 0) {
-        in->offset++;
-    }
-    return in->offset > begin;
-}
-
-static bool parse_object(struct sr_reader *in, char *value, struct sr_credentials *ret,
-                         unsigned depth);
-
-static bool parse_member(struct sr_reader *in, char *value, struct sr_credentials *ret,
-                         unsigned depth)
-{
-    char name[64];
-    size_t name_size = 0, value_size = 0;
-    if (!read_string(in, name, sizeof(name), &name_size) || !expect(in, ':')) {
-        return false;
-    }
-    skip_space(in);
-    if (sr_reader_left(in) > 0 && in->data[in->offset] == '{') {
-        return parse_object(in, value, ret, depth + 1);
-    }
-    if (sr_reader_left(in) > 0 && in->data[in->offset] != '"') {
-        return skip_word(in);
-    }
-    return read_string(in, value, sizeof(ret->session_token), &value_size) &&
-           take_field(ret, (struct sr_bytes){(const uint8_t *)name, name_size},
-                      (struct sr_bytes){(const uint8_t *)value, value_size});
-}
+#define DEPTH_MAX 4
 
 /* Also accept credentials in an inner object, as AssumeRole returns them. */
-static bool parse_object(struct sr_reader *in, char *value, struct sr_credentials *ret,
-                         unsigned depth)
+static bool take_object(json_t *object, struct sr_credentials *ret, unsigned depth)
 {
-    bool good = depth < DEPTH_MAX && expect(in, '{');
-    skip_space(in);
-    bool more = good && sr_reader_left(in) > 0 && in->data[in->offset] != '}';
-    good = good && (more || expect(in, '}'));
-    while (good && more) {
-        good = parse_member(in, value, ret, depth);
-        skip_space(in);
-        uint8_t after = sr_read_u8(in);
-        more = after == ',';
-        good = good && (more || after == '}');
+    bool good = depth < DEPTH_MAX;
+    for (void *at = json_object_iter(object); good && at != NULL;
+         at = json_object_iter_next(object, at)) {
+        json_t *value = json_object_iter_value(at);
+        if (json_is_object(value)) {
+            good = take_object(value, ret, depth + 1);
+        } else if (json_is_string(value)) {
+            good = take_field(ret, sr_bytes_of(json_object_iter_key(at)), sr_json_utf8(value));
+        }
     }
     return good;
 }
 
 static int parse_json(struct sr_bytes text, struct sr_credentials *ret, struct sr_err *err)
 {
-    struct sr_reader in = sr_reader_of(text.data, text.size);
-    char *value = sr_secret_alloc(sizeof(ret->session_token));
-    bool good = parse_object(&in, value, ret, 0);
-    skip_space(&in);
-    good = good && !in.failed && sr_reader_left(&in) == 0;
-    sr_secret_free(value, sizeof(ret->session_token));
-    return good ? SR_OK
-                : sr_err_set(err, SR_INVALID, "not JSON with credentials, around byte %zu",
-                             in.offset);
+    struct sr_json_tree tree;
+    int status = sr_json_parse(text, &tree, err);
+    if (status == SR_OK && (tree.size < text.size || !take_object(tree.root, ret, 0))) {
+        status = sr_err_set(err, SR_INVALID, "not JSON with credentials");
+    }
+    json_decref(tree.root);
+    return status;
 }
 
 int sr_credentials_parse(const char *text, size_t size, const char *profile,

@@ -26,11 +26,11 @@ static void scan_pieces(struct sr_bytes json)
         end = sr_json_scan(&scan, json);
     }
     sr_check(end <= json.size);
-    struct sr_json_reader reader = {.text = json};
-    sr_json_skip(&reader);
-    enum sr_json_kind kind = sr_json_peek(&(struct sr_json_reader){.text = json});
-    bool has_end = kind == SR_JSON_OBJECT || kind == SR_JSON_ARRAY;
-    sr_check(reader.failed != NULL || !has_end || reader.at == end);
+    struct sr_json_tree tree;
+    (void)sr_json_parse(json, &tree, NULL);
+    bool has_end = json_is_object(tree.root) || json_is_array(tree.root);
+    sr_check(!has_end || tree.size == end);
+    json_decref(tree.root);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

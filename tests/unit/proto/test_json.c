@@ -296,23 +296,27 @@ static void what_is_wrong_is_named(void **state)
         {"{\"lease\":true}", "lease: a number is expected"},
         {"{\"prev_kv\":\"true\"}", "prev_kv: true or false is expected"},
         {"{\"prev_kv\":true,\"prevKv\":true}", "prev_kv: given twice, or beside another choice"},
+        {"{\"key\":99999999999999999999}", "key: a text is expected"},
+        {"{\"lease\":1e308}", "lease: not a whole number that it can hold"},
+        {"{\"lease\":1e999}", "not JSON: a number is too large, at byte 14"},
+        {"{\"lease\":1,\"lease\":1}", "not JSON: a name is given twice, at byte 18"},
         {"5", "an object is expected"},
         {"[]", "an object is expected"},
-        {"{\"lease\":01}", "not JSON: a number is malformed, at byte 12"},
-        {"{\"key\":\"YQ==\",}", "not JSON: there is nothing behind a comma, at byte 15"},
-        {"{\"key\":\"YQ==\"", "not JSON: a comma or the closing bracket is missing, at byte 14"},
-        {"{\"key\":\"YQ==\"]", "not JSON: a comma or the closing bracket is missing, at byte 14"},
-        {"{\"key\" \"YQ==\"}", "not JSON: a colon is missing, at byte 8"},
-        {"{\"key\":\"YQ==", "not JSON: a text does not end, at byte 13"},
-        {"{\"x\":\"\xff\"}", "not JSON: a text is not UTF-8, at byte 7"},
-        {"{\"x\":\"\xed\xa0\x80\"}", "not JSON: a text is not UTF-8, at byte 7"},
-        {"{\"x\":\"\n\"}", "not JSON: a text has a control character, at byte 7"},
-        {"{\"x\":\"\\ud800\"}", "not JSON: a text has a bad \\u, at byte 13"},
-        {"{\"x\":\"\\q\"}", "not JSON: a text has an unknown escape, at byte 9"},
-        {"{\"x\":nul}", "not JSON: a word is neither true, false nor null, at byte 9"},
-        {"{\"x\":}", "not JSON: a value is missing, at byte 6"},
-        {"{\"x\":[1}", "not JSON: a comma or the closing bracket is missing, at byte 8"},
-        {"{", "not JSON: a text is missing, at byte 2"},
+        {"{\"lease\":01}", "not JSON: the syntax is wrong, at byte 10"},
+        {"{\"key\":\"YQ==\",}", "not JSON: the syntax is wrong, at byte 15"},
+        {"{\"key\":\"YQ==\"", "not JSON: it ends too early, at byte 13"},
+        {"{\"key\":\"YQ==\"]", "not JSON: the syntax is wrong, at byte 14"},
+        {"{\"key\" \"YQ==\"}", "not JSON: the syntax is wrong, at byte 13"},
+        {"{\"key\":\"YQ==", "not JSON: it ends too early, at byte 12"},
+        {"{\"x\":\"\xff\"}", "not JSON: a text is not UTF-8, at byte 6"},
+        {"{\"x\":\"\xed\xa0\x80\"}", "not JSON: a text is not UTF-8, at byte 6"},
+        {"{\"x\":\"\n\"}", "not JSON: the syntax is wrong, at byte 6"},
+        {"{\"x\":\"\\ud800\"}", "not JSON: the syntax is wrong, at byte 13"},
+        {"{\"x\":\"\\q\"}", "not JSON: the syntax is wrong, at byte 8"},
+        {"{\"x\":nul}", "not JSON: the syntax is wrong, at byte 8"},
+        {"{\"x\":}", "not JSON: the syntax is wrong, at byte 6"},
+        {"{\"x\":[1}", "not JSON: the syntax is wrong, at byte 8"},
+        {"{", "not JSON: it ends too early, at byte 1"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct sr_buf out = {0};
@@ -348,11 +352,40 @@ static void a_nested_field_has_its_path(void **state)
     assert_txn_error("{\"compare\":[{\"version\":1,\"mod_revision\":1}]}",
                      "compare: mod_revision: given twice, or beside another choice");
     assert_txn_error("{\"success\":{}}", "success: an array is expected");
-    char deep[1024] = {0};
-    for (unsigned i = 0; i < 101; i++) {
-        strcat(deep, i == 0 ? "{\"x\":" : "[");
+}
+
+/* @head, @count times @open, as many times @close, and @tail, as a transaction. */
+static int read_repeated(const char *head, const char *open, const char *close, size_t count,
+                         const char *tail, struct sr_err *err)
+{
+    struct sr_buf json = {0};
+    struct sr_buf out = {0};
+    sr_buf_append(&json, head, strlen(head));
+    for (size_t i = 0; i < 2 * count; i++) {
+        sr_buf_append(&json, i < count ? open : close, strlen(i < count ? open : close));
     }
-    assert_txn_error(deep, "not JSON: it is nested too deep, at byte 105");
+    sr_buf_append(&json, tail, strlen(tail));
+    int status = sr_from_json(&etcdserverpb__txn_request__descriptor,
+                              (struct sr_bytes){json.data, json.size}, &out, err);
+    sr_buf_close(&json);
+    sr_buf_close(&out);
+    return status;
+}
+
+static void depth_and_memory_are_bounded(void **state)
+{
+    (void)state;
+    struct sr_err err = {0};
+    static const char inner[] = "\"success\":[{\"request_txn\":{";
+    size_t most = (SR_MESSAGE_DEPTH_MAX - 1) / 2;
+    assert_int_equal(read_repeated("{", inner, "}}]", most, "}", &err), SR_OK);
+    assert_int_equal(read_repeated("{", inner, "}}]", most + 1, "}", &err), SR_INVALID);
+    assert_non_null(strstr(err.text, "request_txn: nested deeper than 300 levels"));
+    assert_int_equal(read_repeated("{\"x\":[", "{},", "", 150000, "0]}", &err), SR_INVALID);
+    assert_string_equal(err.text, "the JSON has too many values");
+    assert_int_equal(read_repeated("{\"compare\":[{\"value\":\"", "AAAA", "",
+                                   SR_MESSAGE_BYTES_MAX / 3, "\"}]}", &err),
+                     SR_OK);
 }
 
 static void a_text_has_no_zero_byte(void **state)
@@ -397,6 +430,7 @@ int main(void)
         cmocka_unit_test(whatever_names_and_numbers_clients_write),
         cmocka_unit_test(what_is_wrong_is_named),
         cmocka_unit_test(a_nested_field_has_its_path),
+        cmocka_unit_test(depth_and_memory_are_bounded),
         cmocka_unit_test(a_text_has_no_zero_byte),
         cmocka_unit_test(values_that_come_piece_by_piece),
     };

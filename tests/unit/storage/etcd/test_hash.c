@@ -5,6 +5,7 @@
  */
 #include "tests/unit/storage/commands.h"
 
+#include "base/crc32.h"
 #include "storage/etcd/hash.h"
 
 static void assert_hash(struct fixture *fixture, int64_t revision, uint32_t hash)
@@ -58,6 +59,7 @@ static void crc32c_is_the_one_of_its_standard(void **state)
     (void)state;
     assert_int_equal(sr_crc32c(0, "123456789", 9),
                      0xe3069283); /* RFC 3720, and everybody's check */
+    assert_int_equal(sr_crc32("123456789", 9), 0xcbf43926);
     assert_int_equal(sr_crc32c(sr_crc32c(0, "1234", 4), "56789", 5), 0xe3069283);
 }
 
