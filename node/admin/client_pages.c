@@ -1,6 +1,10 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The pages that etcd has on its client port, with its paths, parameters and names of checks.
+ */
 #include "node/admin/client_pages.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/json.h"
@@ -44,18 +48,24 @@ static void make_health(const struct sr_admin_options *node, struct sr_rpc_page 
                                     has_parameter(page->query, "exclude=NOSPACE"), &page->body);
 }
 
-static void make_livez(const struct sr_admin_options *node, struct sr_rpc_page *page)
+/* /readyz has all checks, /livez has one, and a path below them names one. */
+static bool wants_check(const void *arg, const char *check)
 {
-    struct sr_err err = {0};
-    struct sr_health health = sr_admin_health(node, &err);
-    page->status = sr_health_livez(&health, has_parameter(page->query, "verbose"), &page->body);
+    const struct sr_rpc_page *page = arg;
+    const char *last = strrchr(page->path, '/') + 1;
+    const char *only = strcmp(last, "livez") == 0 ? "serializable_read" : last;
+    char exclusion[64];
+    (void)snprintf(exclusion, sizeof(exclusion), "exclude=%s", check);
+    return (strcmp(only, "readyz") == 0 || strcmp(only, check) == 0) &&
+           !has_parameter(page->query, exclusion);
 }
 
-static void make_readyz(const struct sr_admin_options *node, struct sr_rpc_page *page)
+static void make_probe(const struct sr_admin_options *node, struct sr_rpc_page *page)
 {
     struct sr_err err = {0};
     struct sr_health health = sr_admin_health(node, &err);
-    page->status = sr_health_readyz(&health, has_parameter(page->query, "verbose"), &page->body);
+    page->status = sr_health_etcd(&health, wants_check, page, has_parameter(page->query, "verbose"),
+                                  &page->body);
 }
 
 static void make_metrics(const struct sr_admin_options *node, struct sr_rpc_page *page)
@@ -74,11 +84,13 @@ bool sr_client_page(const struct sr_admin_options *node, struct sr_rpc_page *pag
     } pages[] = {
         {"/version", "application/json", make_version},
         {"/health", plain, make_health},
-        {"/livez", plain, make_livez},
-        {"/livez/serializable_read", plain, make_livez},
-        {"/readyz", plain, make_readyz},
-        {"/readyz/serializable_read", plain, make_livez},
-        {"/readyz/linearizable_read", plain, make_readyz},
+        {"/livez", plain, make_probe},
+        {"/livez/serializable_read", plain, make_probe},
+        {"/readyz", plain, make_probe},
+        {"/readyz/serializable_read", plain, make_probe},
+        {"/readyz/linearizable_read", plain, make_probe},
+        {"/readyz/data_corruption", plain, make_probe},
+        {"/readyz/non_learner", plain, make_probe},
         {"/metrics", SR_EXPOSITION_TYPE, make_metrics},
     };
     for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {

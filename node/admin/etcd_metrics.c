@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Gives numbers of ours the names that dashboards for etcd ask for.
+ */
 #include "node/admin/etcd_metrics.h"
 
 #include "node/admin/exposition.h"

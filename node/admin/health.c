@@ -12,6 +12,7 @@
 
 #define HTTP_OK          200
 #define HTTP_UNAVAILABLE 503
+#define READY_CHECKS     5
 
 static void put_text(struct sr_buf *page, const char *text)
 {
@@ -67,9 +68,9 @@ static const char *disk_failure(const struct sr_health *health)
     return health->disk_waits_ms >= SR_DISK_PATIENCE_MS ? "the disk does not answer" : NULL;
 }
 
-unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct sr_buf *page)
+static void list_ready_checks(const struct sr_health *health, struct check ret[READY_CHECKS])
 {
-    const struct check checks[] = {
+    const struct check checks[READY_CHECKS] = {
         store_check(health),
         {"leader", health->has_leader ? NULL : "no leader is known"},
         {"disk", disk_failure(health)},
@@ -77,14 +78,50 @@ unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct s
          health->quarantined ? "its state differs from that of the other members" : NULL},
         {"serving", health->stopping ? "the node is stopping" : NULL},
     };
-    return put_checks(checks, sizeof(checks) / sizeof(checks[0]), verbose, page);
+    memcpy(ret, checks, sizeof(checks));
+}
+
+unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct sr_buf *page)
+{
+    struct check checks[READY_CHECKS];
+    list_ready_checks(health, checks);
+    return put_checks(checks, READY_CHECKS, verbose, page);
+}
+
+static bool is_corrupt(const struct sr_health *health)
+{
+    return health->store_status == SR_CORRUPT || health->quarantined || health->alarm_corrupt;
+}
+
+unsigned sr_health_etcd(const struct sr_health *health, sr_health_wants_cb wants, const void *arg,
+                        bool verbose, struct sr_buf *page)
+{
+    struct check own[READY_CHECKS];
+    list_ready_checks(health, own);
+    const char *unready = NULL;
+    for (size_t i = 0; i < READY_CHECKS && unready == NULL; i++) {
+        unready = own[i].failure;
+    }
+    struct check checks[] = {
+        {"data_corruption", is_corrupt(health) ? "alarm activated: CORRUPT" : NULL},
+        {"serializable_read", store_check(health).failure},
+        {"linearizable_read", unready},
+        {"non_learner", health->is_learner ? "not supported for learner" : NULL},
+    };
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]); i++) {
+        if (wants(arg, checks[i].name)) {
+            checks[count++] = checks[i];
+        }
+    }
+    return put_checks(checks, count, verbose, page);
 }
 
 /* NULL: the node is healthy. */
 static const char *health_reason(const struct sr_health *health, bool serializable,
                                  bool exclude_no_space)
 {
-    if (health->store_status == SR_CORRUPT || health->quarantined || health->alarm_corrupt) {
+    if (is_corrupt(health)) {
         return "ALARM CORRUPT";
     }
     if (health->store_status != SR_OK) {

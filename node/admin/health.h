@@ -15,6 +15,7 @@ struct sr_health {
     int store_status;       /* SR_OK, or the store's sticky error */
     const char *store_text; /* that error's own text; "" without one */
     bool has_leader;
+    bool is_learner;
     bool has_space;
     bool log_full;
     uint64_t disk_waits_ms; /* how long the disk has not answered a write; 0: none waits */
@@ -30,6 +31,11 @@ struct sr_health {
 unsigned sr_health_livez(const struct sr_health *health, bool verbose, struct sr_buf *page);
 /* Can this node serve clients now? */
 unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct sr_buf *page);
+/* Both, under the names of etcd's checks: those of data_corruption, serializable_read,
+ * linearizable_read and non_learner for which @wants returns true. */
+typedef bool (*sr_health_wants_cb)(const void *arg, const char *check);
+unsigned sr_health_etcd(const struct sr_health *health, sr_health_wants_cb wants, const void *arg,
+                        bool verbose, struct sr_buf *page);
 /* The page of etcd: {"health":"true","reason":""}. As with etcd's query parameters, @serializable
  * ignores a missing leader, and @exclude_no_space a full disk. */
 unsigned sr_health_health(const struct sr_health *health, bool serializable, bool exclude_no_space,

@@ -82,6 +82,7 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
     return (struct sr_health){.store_status = status,
                               .store_text = status == SR_OK ? "" : err->text,
                               .has_leader = info.leader != 0,
+                              .is_learner = info.role == SR_ROLE_LEARNER,
                               .has_space = sr_store_has_space(node->store),
                               .log_full = info.log_full,
                               .disk_waits_ms = info.disk_waits_ms,

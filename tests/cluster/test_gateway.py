@@ -10,6 +10,7 @@ import subprocess
 import time
 
 import pytest
+from cluster import wait_for
 
 
 def b64(data):
@@ -23,8 +24,8 @@ def connection(shared):
     connection.close()
 
 
-def connect(cluster, alpn=("http/1.1",)):
-    return http.client.HTTPSConnection("127.0.0.1", cluster.nodes[0].client_port, timeout=30,
+def connect(cluster, alpn=("http/1.1",), node=0):
+    return http.client.HTTPSConnection("127.0.0.1", cluster.nodes[node].client_port, timeout=30,
                                        context=cluster.tls_context(alpn=alpn))
 
 
@@ -119,12 +120,33 @@ def test_pages(connection):
         200, "text/plain; charset=utf-8", '{"health":"true","reason":""}')
     assert get(connection, "/livez")[2] == "ok\n"
     assert get(connection, "/readyz/linearizable_read")[0] == 200
-    assert "[+]leader ok\n" in get(connection, "/readyz?verbose")[2]
+    assert get(connection, "/livez?verbose")[2] == "[+]serializable_read ok\nok\n"
+    assert get(connection, "/readyz/data_corruption?verbose")[2] == "[+]data_corruption ok\nok\n"
+    assert get(connection, "/readyz?verbose&exclude=data_corruption&exclude=serializable_read")[2] == (
+        "[+]linearizable_read ok\n[+]non_learner ok\nok\n")
     status, _, text = get(connection, "/metrics")
     assert status == 200 and "\netcd_server_has_leader 1\n" in text
     assert "\nstrongroom_has_leader 1\n" in text
     for name in [line.split()[2] for line in text.splitlines() if line.startswith("# TYPE")]:
         assert text.count(f"# TYPE {name} ") == 1
+
+
+def test_a_learner_is_not_ready(one_node):
+    one_node.start()
+    one_node.wait_caught_up()
+    learner = one_node.new_node("n2", "b")
+    one_node.etcdctl("member", "add", "n2", "--learner", f"--peer-urls=https://{learner.peer_address}",
+                     nodes=one_node.nodes[:1])
+    learner.start()
+
+    def says(path):
+        try:
+            return get(connect(one_node, node=1), path)[::2]
+        except OSError:
+            return None
+    refusal = (503, "[-]non_learner failed: not supported for learner\n")
+    wait_for(lambda: says("/readyz") == says("/readyz/non_learner") == refusal and
+             says("/readyz?exclude=non_learner") == (200, "ok\n"), "the learner's pages")
 
 
 def test_what_is_not_there(connection):
