@@ -10,13 +10,12 @@
 #include "base/clock.h"
 
 /* How often to look whether all that is applied is on the disk, too. */
-#define FLUSH_LOOK_MS 20
+#define FLUSH_LOOK_MS 5
 
 int service_job_wait_flushed(struct service_job *job, struct sr_err *err)
 {
-    uint64_t index = sr_store_applied_index(job->store);
     uint64_t until_ns = sr_clock_monotonic_ns() + SR_REQUEST_TIMEOUT_MS * UINT64_C(1000000);
-    while (sr_store_durable_index(job->store) < index) {
+    while (sr_store_durable_index(job->store) < job->index) {
         if (!sr_clock_sleep(FLUSH_LOOK_MS, &job->stopping) || sr_clock_monotonic_ns() > until_ns) {
             return sr_err_set(err, SR_AGAIN, "the state was not written to the disk in time");
         }
@@ -45,6 +44,8 @@ bool service_job_begin(struct sr_service *service, struct service_job *job, stru
     }
     job->kind = kind;
     job->store = service->context->store;
+    job->index = sr_store_applied_index(job->store);
+    sr_consensus_flush(service->context->consensus, job->index);
     job->mailbox = service->mailbox;
     sr_list_init(&job->all);
     sr_list_append(&service->jobs, &job->all);

@@ -16,6 +16,7 @@ struct service_job {
     const struct service_job_kind *kind;
     struct sr_list all; /* in service.jobs */
     struct sr_store *store;
+    uint64_t index;             /* that was applied when the call came */
     struct sr_mailbox *mailbox; /* of the loop: kick it when there is something to send */
     pthread_t thread;
     atomic_bool stopping; /* the call has ended: kind->stream.free sets it */
@@ -33,8 +34,9 @@ struct service_job_kind {
  * and the call was refused; @job stays the caller's. */
 bool service_job_begin(struct sr_service *service, struct service_job *job, struct sr_call *call,
                        const struct service_job_kind *kind);
-/* On the thread: wait until the disk has all that is applied now. Who asks for the state wants to
- * find there what he has saved before. SR_AGAIN: it takes too long, or the call has ended. */
+/* On the thread: wait until the disk has all that was applied before the call. Who asks for the
+ * state wants to find there what he has saved before. SR_AGAIN: it takes too long, or the call has
+ * ended. */
 int service_job_wait_flushed(struct service_job *job, struct sr_err *err);
 /* What a client is told when its job has ended with @status. */
 enum sr_api_error service_job_error(int status);

@@ -46,6 +46,7 @@ struct sr_applier {
     struct outbox outboxes[SR_ORIGINS_MAX];
     atomic_size_t backlog_entries;
     atomic_size_t backlog_bytes;
+    _Atomic uint64_t awaited_index; /* somebody waits until the state is durable up to here */
     atomic_bool stop_storage;
     atomic_bool stop_flush;
     atomic_bool failed;
@@ -57,6 +58,11 @@ static void fail_applier(struct sr_applier *applier, const struct sr_err *err)
     if (!atomic_exchange(&applier->failed, true)) {
         applier->options.on_failure(applier->options.arg, err);
     }
+}
+
+static bool is_flush_awaited(const struct sr_applier *applier)
+{
+    return sr_store_durable_index(applier->options.store) < atomic_load(&applier->awaited_index);
 }
 
 /* ---- Storage thread ---- */
@@ -162,7 +168,8 @@ static void apply_list(struct sr_applier *applier, struct sr_mail *list)
 static void *storage_main(void *arg)
 {
     struct sr_applier *applier = arg;
-    uint64_t frozen_at_ns = sr_clock_monotonic_ns();
+    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+    uint64_t freeze_ms = now_ms + SR_FLUSH_INTERVAL_MS;
     for (;;) {
         /* Read before taking: what was posted before the stop is applied. */
         bool stopping = atomic_load(&applier->stop_storage);
@@ -175,11 +182,11 @@ static void *storage_main(void *arg)
         } else if (stopping) {
             return NULL;
         } else {
-            sr_mailbox_wait(&applier->entries, SR_FLUSH_INTERVAL_MS);
+            sr_mailbox_wait(&applier->entries, (unsigned)(freeze_ms - now_ms));
         }
-        uint64_t now_ns = sr_clock_monotonic_ns();
-        if (now_ns - frozen_at_ns >= (uint64_t)SR_FLUSH_INTERVAL_MS * 1000000u) {
-            frozen_at_ns = now_ns;
+        now_ms = sr_clock_monotonic_ns() / 1000000;
+        if (now_ms >= freeze_ms || is_flush_awaited(applier)) {
+            freeze_ms = now_ms + SR_FLUSH_INTERVAL_MS;
             freeze(applier, true);
         }
     }
@@ -197,6 +204,9 @@ static bool flush_once(struct sr_applier *applier)
             sr_log(SR_LOG_INFO, "applier", "the database has space again", "");
         }
         sr_mailbox_kick(&applier->flushed);
+        if (is_flush_awaited(applier)) {
+            sr_mailbox_kick(&applier->entries); /* now there is room to freeze the next table */
+        }
         applier->options.on_durable(applier->options.arg);
         return true;
     }
@@ -286,6 +296,13 @@ void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
     atomic_fetch_add(&applier->backlog_entries, 1);
     atomic_fetch_add(&applier->backlog_bytes, size);
     sr_mailbox_post_always(&applier->entries, &entry->mail);
+}
+
+void sr_applier_flush(struct sr_applier *applier, uint64_t index)
+{
+    sr_check(index <= sr_store_applied_index(applier->options.store));
+    atomic_store(&applier->awaited_index, index);
+    sr_mailbox_kick(&applier->entries);
 }
 
 void sr_applier_backlog(const struct sr_applier *applier, size_t *ret_entries, size_t *ret_bytes)

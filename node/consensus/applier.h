@@ -45,5 +45,7 @@ void sr_applier_backlog(const struct sr_applier *applier, size_t *ret_entries, s
 
 /* Whether the last flush found the disk full. Any thread. */
 bool sr_applier_lacks_space(const struct sr_applier *applier);
+/* Any thread: see sr_consensus_flush. */
+void sr_applier_flush(struct sr_applier *applier, uint64_t index);
 
 #endif

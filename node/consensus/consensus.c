@@ -275,6 +275,11 @@ bool sr_consensus_step_down(struct sr_consensus *consensus, unsigned timeout_ms)
     return await_other_leader(consensus, false, timeout_ms);
 }
 
+void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index)
+{
+    sr_applier_flush(consensus->applier, index);
+}
+
 void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member)
 {
     atomic_store(&consensus->move_leader_to, member);

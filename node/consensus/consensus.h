@@ -89,6 +89,9 @@ bool sr_consensus_step_down(struct sr_consensus *consensus, unsigned timeout_ms)
  * trying after SR_REQUEST_TIMEOUT_MS. A later call replaces an earlier one. There is no answer:
  * watch who leads. Any thread. */
 void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member);
+/* Write the state to the disk now, up to @index, which has been applied. Otherwise that happens
+ * within SR_FLUSH_INTERVAL_MS. Does not wait: sr_store_durable_index tells. */
+void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index);
 /* Stop everything in order, the applier too, and free it. Blocks. */
 void sr_consensus_stop(struct sr_consensus *consensus);
 

@@ -111,6 +111,13 @@ bool sr_consensus_read(struct sr_consensus *consensus_unused, struct sr_read *re
     return true;
 }
 
+/* Tests flush by themselves. */
+void sr_consensus_flush(struct sr_consensus *consensus_unused, uint64_t index)
+{
+    (void)consensus_unused;
+    (void)index;
+}
+
 void sr_consensus_move_leader(struct sr_consensus *consensus_unused, uint64_t member)
 {
     (void)consensus_unused;
