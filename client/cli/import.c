@@ -13,12 +13,15 @@
 
 #include "base/tree.h"
 #include "client/cli/commands.h"
+#include "client/cli/live_etcd.h"
 #include "client/cli/options.h"
 #include "node/datadir/from_etcd.h"
 
 struct import {
     const char *config_path;
-    const char *file;
+    const char *file; /* NULL: the snapshot comes from `etcd` */
+    struct sr_live_etcd etcd;
+    int64_t etcd_revision; /* after the snapshot */
     bool without_digest;
     int64_t bump;
     struct sr_config *config;
@@ -28,19 +31,28 @@ struct import {
 
 static void print_help(void)
 {
-    puts("usage: strongroom import --from FILE --config FILE [OPTION]...\n"
-         "\n"
-         "Makes the first member of a new cluster out of a snapshot of etcd, with all keys, their\n"
-         "revisions and their history. Other members join it later. Make the snapshot with\n"
-         "`etcdctl snapshot save FILE`, after the last write to etcd.\n"
-         "\n"
-         "  --from FILE        the snapshot. It is in the clear: delete it afterwards\n"
-         "  --config FILE      the configuration of the new node. Its data_dir is made\n"
-         "  --skip-hash-check  take a file that `snapshot save` has not made, such as\n"
-         "                     member/snap/db of a stopped etcd\n"
-         "  --bump N           new revisions begin N later, and everything before is compacted:\n"
-         "                     for clients that have seen later revisions than the snapshot has\n"
-         "  -h, --help");
+    puts(
+        "usage: strongroom import --from FILE --config FILE [OPTION]...\n"
+        "       strongroom import --endpoints URL,... --config FILE [OPTION]...\n"
+        "\n"
+        "Makes the first member of a new cluster out of a snapshot of etcd, with all keys, their\n"
+        "revisions and their history. Other members join it later. Stop who writes to etcd first.\n"
+        "\n"
+        "  --from FILE        of `etcdctl snapshot save`. It is in the clear: delete it "
+        "afterwards\n"
+        "  --endpoints URL,...\n"
+        "                     of an etcd that runs, tried in turn. The snapshot stays in memory\n"
+        "  --cacert FILE, --cert FILE, --key FILE\n"
+        "                     for that etcd, as etcdctl takes them\n"
+        "  --user NAME, --password-file FILE\n"
+        "                     who has the role root there, if authentication is on\n"
+        "  --timeout SECONDS  how long that etcd may be silent (default 30)\n"
+        "  --config FILE      the configuration of the new node. Its data_dir is made\n"
+        "  --skip-hash-check  take a file that `snapshot save` has not made, such as\n"
+        "                     member/snap/db of a stopped etcd\n"
+        "  --bump N           new revisions begin N later, and everything before is compacted:\n"
+        "                     for clients that have seen later revisions than the snapshot has\n"
+        "  -h, --help");
 }
 
 static void print_made(const struct import *import, const struct sr_from_etcd *made)
@@ -52,6 +64,12 @@ static void print_made(const struct import *import, const struct sr_from_etcd *m
            import->config->data_dir, made->member_id, made->cluster_id, made->result.versions,
            made->result.revision, made->result.final_revision,
            import->bump > 0 ? ", all before it compacted" : "", import->config_path);
+    if (import->etcd_revision > made->result.revision) {
+        fprintf(stderr,
+                "strongroom import: SOMEBODY STILL WRITES TO ETCD: it is at revision %" PRId64
+                ", and what came after %" PRId64 " is not here\n",
+                import->etcd_revision, made->result.revision);
+    }
 }
 
 static int make_from(struct import *import, int fd)
@@ -70,6 +88,15 @@ static int make_from(struct import *import, int fd)
     return status;
 }
 
+static int open_snapshot(struct import *import, int *ret_fd)
+{
+    if (import->file == NULL) {
+        return sr_live_etcd_fetch(&import->etcd, ret_fd, &import->etcd_revision, &import->err);
+    }
+    *ret_fd = open(import->file, O_RDONLY | O_CLOEXEC);
+    return *ret_fd >= 0 ? SR_OK : sr_err_errno(&import->err, SR_IO, errno, "open %s", import->file);
+}
+
 static int import_cluster(struct import *import)
 {
     struct sr_err *err = &import->err;
@@ -82,13 +109,17 @@ static int import_cluster(struct import *import)
     if (status != SR_OK) {
         return status;
     }
-    int fd = open(import->file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", import->file);
+    int fd = -1;
+    status = open_snapshot(import, &fd);
+    if (status != SR_OK) {
+        return status;
     }
     status = make_from(import, fd);
     close(fd);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", import->file);
+    return status == SR_OK
+               ? SR_OK
+               : sr_err_prefix(err, "%s",
+                               import->file != NULL ? import->file : "the snapshot of etcd");
 }
 
 static bool take_bump(struct import *import, const char *value)
@@ -106,6 +137,9 @@ static int parse_options(int argc, char **argv, struct import *import)
                                             {"from", required_argument, NULL, 'f'},
                                             {"skip-hash-check", no_argument, NULL, 's'},
                                             {"bump", required_argument, NULL, 'b'},
+                                            {"user", required_argument, NULL, 'u'},
+                                            {"password-file", required_argument, NULL, 'p'},
+                                            REMOTE_OPTIONS,
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     int option = 0;
@@ -114,16 +148,23 @@ static int parse_options(int argc, char **argv, struct import *import)
             fprintf(stderr, "strongroom import: --bump %s: this must be a whole number\n", optarg);
             return EXIT_USAGE;
         }
-        if (option == '?') {
+        if (option == '?' ||
+            sr_remote_option(&import->etcd.options, option, optarg) == EXIT_USAGE) {
             return EXIT_USAGE;
         }
         import->config_path = option == 'c' ? optarg : import->config_path;
         import->file = option == 'f' ? optarg : import->file;
+        import->etcd.user = option == 'u' ? optarg : import->etcd.user;
+        import->etcd.password_file = option == 'p' ? optarg : import->etcd.password_file;
         import->without_digest = import->without_digest || option == 's';
     }
-    if (optind < argc || import->config_path == NULL || import->file == NULL) {
-        fputs("strongroom import: --from FILE and --config FILE are needed; --help has more\n",
-              stderr);
+    if (optind < argc || import->config_path == NULL ||
+        (import->file == NULL) == (import->etcd.options.endpoints_text == NULL)) {
+        fputs("strongroom import: --config is needed, and either --from or --endpoints\n", stderr);
+        return EXIT_USAGE;
+    }
+    if ((import->etcd.user == NULL) != (import->etcd.password_file == NULL)) {
+        fputs("strongroom import: --user and --password-file go together\n", stderr);
         return EXIT_USAGE;
     }
     return EXIT_DONE;

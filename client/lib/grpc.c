@@ -26,6 +26,8 @@ struct exchange {
     bool has_status;
     unsigned long status;
     struct sr_grpc_answer *answer;
+    sr_grpc_take_cb take; /* NULL: the call is unary */
+    void *arg;
 };
 
 const char *sr_grpc_code_name(enum sr_grpc_code code)
@@ -52,6 +54,21 @@ const char *sr_grpc_code_name(enum sr_grpc_code code)
 
 /* ---- Receiving ---- */
 
+/* Hand over the messages of a stream that are complete. False: the call has to end. */
+static bool take_frames(struct exchange *exchange)
+{
+    struct sr_buf *received = &exchange->received;
+    while (received->size >= PREFIX_BYTES &&
+           received->size - PREFIX_BYTES >= sr_get_u32(received->data + 1)) {
+        struct sr_bytes message = {received->data + PREFIX_BYTES, sr_get_u32(received->data + 1)};
+        if (received->data[0] != 0 || !exchange->take(exchange->arg, message)) {
+            return false;
+        }
+        sr_buf_consume(received, PREFIX_BYTES + message.size);
+    }
+    return true;
+}
+
 static size_t on_body(char *data, size_t one, size_t size, void *arg)
 {
     struct exchange *exchange = arg;
@@ -60,7 +77,7 @@ static size_t on_body(char *data, size_t one, size_t size, void *arg)
         return 0; /* makes libcurl end the call */
     }
     sr_buf_append(&exchange->received, data, size);
-    return size;
+    return exchange->take == NULL || take_frames(exchange) ? size : 0;
 }
 
 static int hex_value(char digit)
@@ -123,39 +140,70 @@ static void append_frame(struct sr_buf *out, struct sr_bytes request)
     sr_buf_append(out, request.data, request.size);
 }
 
-static struct curl_slist *make_headers(unsigned timeout_ms)
+static void add_header(struct curl_slist **list, const char *name, const char *value)
 {
-    char timeout[64];
-    /* libcurl waits a second longer, so that we get the server's own answer at the deadline. */
-    snprintf(timeout, sizeof(timeout), "grpc-timeout: %um", timeout_ms);
-    static const char agent[] = "user-agent: strongroom/" STRONGROOM_VERSION;
-    const char *const lines[] = {
-        "content-type: application/grpc", "te: trailers", timeout, agent, "expect:", "accept:"};
+    struct sr_buf line = {0};
+    sr_buf_append(&line, name, strlen(name));
+    sr_buf_append_u8(&line, ':');
+    sr_buf_append(&line, value, strlen(value) + 1);
+    *list = curl_slist_append(*list, (const char *)line.data);
+    sr_check(*list != NULL);
+    sr_buf_wipe(&line);
+}
+
+static struct curl_slist *make_headers(const struct sr_grpc_target *target, bool is_stream)
+{
     struct curl_slist *list = NULL;
-    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
-        struct curl_slist *longer = curl_slist_append(list, lines[i]);
-        sr_check(longer != NULL);
-        list = longer;
+    add_header(&list, "content-type", "application/grpc");
+    add_header(&list, "te", "trailers");
+    add_header(&list, "user-agent", "strongroom/" STRONGROOM_VERSION);
+    add_header(&list, "expect", ""); /* without a value, libcurl leaves its own away */
+    add_header(&list, "accept", "");
+    if (!is_stream) {
+        char timeout[16];
+        snprintf(timeout, sizeof(timeout), "%um", target->timeout_ms);
+        add_header(&list, "grpc-timeout", timeout);
+    }
+    if (target->token != NULL) {
+        add_header(&list, "token", target->token);
     }
     return list;
+}
+
+#define SET(option, value) (curl_easy_setopt(curl, option, value) == CURLE_OK)
+
+static bool set_transport(CURL *curl, const struct sr_grpc_target *target)
+{
+    if (target->is_etcd && strncmp(target->endpoint, "http://", strlen("http://")) == 0) {
+        return SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
+    }
+    sr_check(target->ca != NULL || target->is_etcd);
+    long oldest = target->is_etcd ? CURL_SSLVERSION_TLSv1_2 : CURL_SSLVERSION_TLSv1_3;
+    return SET(CURLOPT_PROTOCOLS_STR, "https") &&
+           SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS) &&
+           SET(CURLOPT_SSLVERSION, oldest) &&
+           (target->ca == NULL || (SET(CURLOPT_CAINFO, target->ca) && SET(CURLOPT_CAPATH, NULL))) &&
+           SET(CURLOPT_SSLCERT, target->certificate) && SET(CURLOPT_SSLKEY, target->private_key);
+}
+
+/* libcurl waits a second longer, so that we get the server's own answer at the deadline. */
+static bool set_patience(CURL *curl, long timeout_ms, bool is_stream)
+{
+    return SET(CURLOPT_CONNECTTIMEOUT_MS, timeout_ms) &&
+           (is_stream ? SET(CURLOPT_LOW_SPEED_LIMIT, 1L) &&
+                            SET(CURLOPT_LOW_SPEED_TIME, timeout_ms / 1000 + 1)
+                      : SET(CURLOPT_TIMEOUT_MS, timeout_ms + 1000));
 }
 
 static bool set_options(CURL *curl, const struct sr_grpc_target *target, const char *url,
                         struct exchange *exchange, char *reason)
 {
-#define SET(option, value) (curl_easy_setopt(curl, option, value) == CURLE_OK)
-    return SET(CURLOPT_URL, url) && SET(CURLOPT_PROTOCOLS_STR, "https") &&
-           SET(CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS) &&
-           SET(CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_3) &&
-           SET(CURLOPT_CAINFO, target->ca) && SET(CURLOPT_CAPATH, NULL) &&
-           SET(CURLOPT_SSLCERT, target->certificate) && SET(CURLOPT_SSLKEY, target->private_key) &&
+    return SET(CURLOPT_URL, url) && set_transport(curl, target) &&
+           set_patience(curl, (long)target->timeout_ms, exchange->take != NULL) &&
            SET(CURLOPT_NOPROXY, "*") && SET(CURLOPT_NOSIGNAL, 1L) && SET(CURLOPT_POST, 1L) &&
-           SET(CURLOPT_TIMEOUT_MS, (long)target->timeout_ms + 1000) &&
-           SET(CURLOPT_CONNECTTIMEOUT_MS, (long)target->timeout_ms) &&
            SET(CURLOPT_WRITEFUNCTION, on_body) && SET(CURLOPT_WRITEDATA, exchange) &&
            SET(CURLOPT_HEADERFUNCTION, on_header) && SET(CURLOPT_HEADERDATA, exchange) &&
            SET(CURLOPT_ERRORBUFFER, reason);
-#undef SET
 }
 
 /* ---- The result ---- */
@@ -188,6 +236,9 @@ static bool is_unreached(CURLcode result)
 /* Put the message of the received frame into the answer's body. False: it is not a valid frame. */
 static bool unframe(struct exchange *exchange)
 {
+    if (exchange->take != NULL) {
+        return exchange->has_status && exchange->received.size == 0;
+    }
     struct sr_reader reader = sr_reader_of(exchange->received.data, exchange->received.size);
     uint8_t flag = sr_read_u8(&reader);
     uint32_t size = sr_read_u32(&reader);
@@ -225,8 +276,8 @@ static void conclude(struct exchange *exchange, CURL *curl, CURLcode result, con
     }
 }
 
-void sr_grpc_call(const struct sr_grpc_target *target, const char *path, struct sr_bytes request,
-                  struct sr_grpc_answer *answer)
+void sr_grpc_stream(const struct sr_grpc_target *target, const char *path, struct sr_bytes request,
+                    sr_grpc_take_cb take, void *arg, struct sr_grpc_answer *answer)
 {
     *answer = (struct sr_grpc_answer){0};
     char url[URL_BYTES_MAX];
@@ -241,8 +292,8 @@ void sr_grpc_call(const struct sr_grpc_target *target, const char *path, struct 
     }
     CURL *curl = curl_easy_init();
     sr_check(curl != NULL);
-    struct curl_slist *headers = make_headers(target->timeout_ms);
-    struct exchange exchange = {.answer = answer};
+    struct curl_slist *headers = make_headers(target, take != NULL);
+    struct exchange exchange = {.answer = answer, .take = take, .arg = arg};
     char reason[CURL_ERROR_SIZE] = {0};
     struct sr_buf body = {0};
     append_frame(&body, request);
@@ -256,6 +307,12 @@ void sr_grpc_call(const struct sr_grpc_target *target, const char *path, struct 
     }
     curl_easy_cleanup(curl);
     curl_slist_free_all(headers);
-    sr_buf_close(&body);
-    sr_buf_close(&exchange.received);
+    sr_buf_wipe(&body);
+    sr_buf_wipe(&exchange.received);
+}
+
+void sr_grpc_call(const struct sr_grpc_target *target, const char *path, struct sr_bytes request,
+                  struct sr_grpc_answer *answer)
+{
+    sr_grpc_stream(target, path, request, NULL, NULL, answer);
 }

@@ -13,18 +13,19 @@ from cluster import PATIENCE_S, free_port, wait_for
 class Etcd:
     """Started at once; `with` ends it."""
 
-    def __init__(self, directory, *arguments):
+    def __init__(self, directory, *arguments, program="etcd", also_at=None):
         self.port = free_port()
         client, peer = (f"http://127.0.0.1:{port}" for port in (self.port, free_port()))
         with open(f"{directory}.log", "ab") as log:
             self.process = subprocess.Popen(
-                ["etcd", "--name", "e1", "--data-dir", directory, "--listen-client-urls", client,
+                [program, "--name", "e1", "--data-dir", directory,
+                 "--listen-client-urls", f"{client},{also_at}" if also_at else client,
                  "--advertise-client-urls", client, "--listen-peer-urls", peer,
                  "--initial-advertise-peer-urls", peer, "--initial-cluster", f"e1={peer}",
                  "--log-level", "error", *arguments],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.channel = grpc.insecure_channel(f"127.0.0.1:{self.port}", options=[
-            ("grpc.max_receive_message_length", -1)])
+            ("grpc.max_receive_message_length", -1), ("grpc.initial_reconnect_backoff_ms", 50)])
         wait_for(self.serves, "etcd to serve")
 
     def __enter__(self):
@@ -39,8 +40,8 @@ class Etcd:
         try:
             rpc_pb2_grpc.KVStub(self.channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=2)
             return True
-        except grpc.RpcError:
-            return False
+        except grpc.RpcError as error:
+            return "user name is empty" in error.details()
 
     def etcdctl(self, *arguments):
         return etcdctl("--endpoints", f"http://127.0.0.1:{self.port}", *arguments)

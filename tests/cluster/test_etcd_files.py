@@ -7,7 +7,8 @@ import random
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from cluster import wait_for
+import messages
+from cluster import free_port, wait_for
 from etcd import Etcd, etcdctl
 
 KEYS = [b"%c/%d" % (letter, number) for letter in b"ab" for number in range(20)]
@@ -155,6 +156,68 @@ def test_we_move_out_to_an_etcd(one_node, tmp_path):
         with Etcd(tmp_path / "etcd") as etcd:
             check_same(channel, etcd.channel)
             check_leases(etcd.channel)
+
+
+def hash_of(channel, token=None):
+    call = channel.unary_unary("/etcdserverpb.Maintenance/HashKV", None, messages.HashKVResponse.FromString)
+    answer = call(b"", metadata=[("token", token)] if token else [], timeout=120)
+    return answer.hash, answer.header.revision, answer.compact_revision
+
+
+def hash_as_root(channel):
+    request = rpc_pb2.AuthenticateRequest(name="root", password="of all")
+    return hash_of(channel, rpc_pb2_grpc.AuthStub(channel).Authenticate(request, timeout=60).token)
+
+
+def test_a_live_etcd_moves_in_and_out_again(one_node, tmp_path):
+    """With users, roles, leases and 100,000 keys. HashKV is the same all the way."""
+    node = one_node.nodes[0]
+    root = ("--user", "root:of all")
+    (tmp_path / "password").write_text("of all\n")
+    with Etcd(tmp_path / "first") as etcd:
+        kv = rpc_pb2_grpc.KVStub(etcd.channel)
+        for first in range(0, 100000, 125):
+            kv.Txn(rpc_pb2.TxnRequest(success=[
+                rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"a/%d" % i, value=b"%100d" % i))
+                for i in range(first, first + 125)]))
+        kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"a/777", range_end=b"a/778"))
+        grant_leases(etcd.channel)
+        add_users(etcd.etcdctl)
+        etcd.etcdctl("auth", "enable")
+        first = hash_as_root(etcd.channel)
+        command = ("import", "--config", node.config_path, "--endpoints",
+                   f"127.0.0.1:{free_port()},http://127.0.0.1:{etcd.port}")
+        refused = one_node.strongroom(*command, check=False)
+        assert "user name is empty" in refused.stderr and not node.data_dir.exists()
+        made = one_node.strongroom(*command, "--user", "root", "--password-file", tmp_path / "password")
+        assert "STILL WRITES" not in made.stderr
+    node.start()
+    wait_for(lambda: one_node.etcdctl(*root, "role", "add", "export", check=False).returncode == 0,
+             "root to be let in")
+    with node.channel() as channel:
+        assert hash_as_root(channel) == first
+    one_node.etcdctl(*root, "user", "grant-role", "root", "export")
+    one_node.etcdctl(*root, "snapshot", "save", tmp_path / "snapshot")
+    etcdctl("snapshot", "restore", tmp_path / "snapshot", "--data-dir", tmp_path / "second")
+    with Etcd(tmp_path / "second") as etcd:
+        assert hash_as_root(etcd.channel) == first
+        assert etcd.etcdctl("--user", "ann:password", "get", "a/5").split() == ["a/5", "5"]
+        etcd.etcdctl(*root, "auth", "disable")
+        check_leases(etcd.channel)
+
+
+def test_a_live_etcd_moves_in_over_tls(one_node, tmp_path):
+    node, pki, port = one_node.nodes[0], one_node.pki, free_port()
+    with Etcd(tmp_path / "etcd", "--client-cert-auth", "--trusted-ca-file", pki.path("ca.crt"),
+              "--cert-file", pki.path("n1.crt"), "--key-file", pki.path("n1.key"),
+              also_at=f"https://127.0.0.1:{port}") as etcd:
+        etcd.etcdctl("put", "a/1", "note")
+        command = ("import", "--config", node.config_path, "--endpoints", f"127.0.0.1:{port}",
+                   "--cert", pki.path("app.crt"), "--key", pki.path("app.key"))
+        assert "certificate" in one_node.strongroom(*command, check=False).stderr
+        one_node.strongroom(*command, "--cacert", pki.path("ca.crt"))
+    one_node.start()
+    assert one_node.get("a/1") == "note"
 
 
 def test_what_cannot_move_in_is_refused(one_node, tmp_path):
