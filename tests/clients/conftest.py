@@ -1,8 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import pathlib
 import sys
 
+import pytest
+
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 
-from fixtures import (cluster, one_node, pytest_runtest_makereport,  # noqa: E402, F401
-                      pytest_sessionstart, pytest_terminal_summary, shared)
+from fixtures import (pytest_runtest_makereport, pytest_sessionstart,  # noqa: E402, F401
+                      pytest_terminal_summary)
+from cluster import Cluster  # noqa: E402
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory):
+    """Three nodes with authentication on; each password is "only-for-tests". The user "service" may use
+    the keys below /service/ and /locks/, and so may "named", who is known by a certificate. "app" is no
+    user."""
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("guarded"), 3)) as cluster:
+        cluster.start()
+        cluster.wait_caught_up()
+        cluster.pki.client("named")
+        cluster.pki.client("root")
+        for command in ("user add root:only-for-tests", "user grant-role root root", "role add service",
+                        "role grant-permission service readwrite /service/ --prefix",
+                        "role grant-permission service readwrite /locks/ --prefix",
+                        "user add service:only-for-tests", "user grant-role service service",
+                        "user add named --no-password", "user grant-role named service", "auth enable"):
+            cluster.etcdctl(*command.split())
+        cluster.caller = "root"
+        yield cluster

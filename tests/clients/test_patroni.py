@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Patroni keeps its leader in Strongroom: a lock with a lease, which another server takes when it ends."""
 
-import base64
-import http.client
-import json
 import pathlib
 import tempfile
 import time
@@ -25,8 +22,9 @@ def directory():
 
 
 @pytest.fixture
-def servers(shared, directory):
-    pair = [postgres.Postgres(directory, name, shared) for name in ("pg1", "pg2")]
+def servers(guarded, directory):
+    pair = [postgres.Postgres(directory, name, guarded, "service", "only-for-tests")
+            for name in ("pg1", "pg2")]
     try:
         yield pair
     finally:
@@ -39,7 +37,7 @@ def wait_leader(servers):
     return next(server for server in servers if server.leads())
 
 
-def test_postgresql_fails_over_and_so_do_we(shared, servers):
+def test_postgresql_fails_over_and_so_do_we(guarded, servers):
     for server in servers:
         server.start()
     first = wait_leader(servers)
@@ -48,7 +46,7 @@ def test_postgresql_fails_over_and_so_do_we(shared, servers):
     first.sql("create table notes (text text); insert into notes values ('before')")
 
     # Our leader dies: PostgreSQL's does not notice.
-    ours = shared.wait_leader()
+    ours = guarded.wait_leader()
     ours.kill()
     until = time.monotonic() + postgres.TTL_S + 5  # longer than its lease would last without renewal
     while time.monotonic() < until:
@@ -56,7 +54,7 @@ def test_postgresql_fails_over_and_so_do_we(shared, servers):
         time.sleep(0.5)
     first.sql("insert into notes values ('between')")
     ours.start()
-    shared.wait_ready()
+    guarded.wait_ready()
 
     # PostgreSQL's leader dies: its lease ends, and the other one takes over with all data.
     first.kill()
@@ -69,40 +67,17 @@ def test_postgresql_fails_over_and_so_do_we(shared, servers):
     first.wait_follows(second)
 
 
-def ask(cluster, path, body=None, token=None):
-    connection = http.client.HTTPSConnection(
-        "127.0.0.1", cluster.nodes[0].client_port, timeout=30, context=cluster.tls_context(alpn=()))
-    connection.request("POST", f"/v3/auth/{path}", json.dumps(body or {}),
-                       {} if token is None else {"Authorization": token})
-    answer = connection.getresponse()
-    text = answer.read()
-    connection.close()
-    assert answer.status == 200, text
-    return json.loads(text)
-
-
-@pytest.fixture
-def users(shared):
-    """Patroni may write its own keys, and nothing else."""
-    root = {"name": "root", "password": "only-for-tests"}
-    patroni = {"name": "patroni", "password": "for-tests-too"}
-    keys = {"key": base64.b64encode(b"/service/").decode(),
-            "range_end": base64.b64encode(b"/service0").decode()}
-    for path, body in [
-            ("user/add", root), ("user/grant", {"user": "root", "role": "root"}),
-            ("user/add", patroni), ("role/add", {"name": "dcs"}),
-            ("role/grant", {"name": "dcs", "perm": {"permType": "READWRITE"} | keys}),
-            ("user/grant", {"user": "patroni", "role": "dcs"}), ("enable", {})]:
-        ask(shared, path, body)
-    yield patroni
-    ask(shared, "disable", token=ask(shared, "authenticate", root)["token"])
-
-
-def test_patroni_logs_in(shared, users, directory):
-    server = postgres.Postgres(directory, "alone", shared, users["name"], users["password"])
+def test_a_lost_lease_does_not_demote(guarded, servers):
+    server = servers[0]
     server.start()
-    try:
-        wait_leader([server])
-        assert server.sql("select 1") == "1"
-    finally:
-        server.kill()
+    wait_leader([server])
+
+    def lease():
+        found = guarded.etcdctl_json("get", f"/service/{server.dir.parent.name}/leader")
+        return found.get("kvs", [{}])[0].get("lease")
+    lost = wait_for(lease, "the key of the leader")
+    started = server.sql("select pg_postmaster_start_time()")
+    guarded.etcdctl("lease", "revoke", f"{lost:x}")
+    wait_for(lambda: lease() not in (None, lost), "the key with another lease")
+    assert server.takes_writes() and server.sql("select pg_postmaster_start_time()") == started
+    assert "demot" not in server.log_path.read_text().lower()

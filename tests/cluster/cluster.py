@@ -142,7 +142,8 @@ class Node:
             "data_dir": self.data_dir,
             "kek_file": self.kek_path,
             "cluster": self.cluster_config(),
-            "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "loops": 2},
+            "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "loops": 2,
+                       **self.cluster.client},
             "peer": {"listen": f"{self.address}:{self.peer_port}", "tls": tls,
                      "election_timeout_ms": self.cluster.election_timeout_ms, "tick_ms": 25,
                      **({"places": self.places} if self.places else {})},
@@ -228,7 +229,8 @@ class Cluster:
     network.py) each zone is a host of its own, otherwise all are on the loopback address."""
 
     def __init__(self, directory, size=0, name="test", election_timeout_ms=300, storage=None,
-                 zones=None, network=None, login=None):
+                 zones=None, network=None, login=None, client=None):
+        self.client = client or {}
         self.storage = storage or {}
         self.login = login or {}
         self.network = network
@@ -237,6 +239,7 @@ class Cluster:
         self.election_timeout_ms = election_timeout_ms
         self.pki = Pki(self.dir / "pki")
         self.pki.client("app")
+        self.caller = "app"  # whose certificate channels and etcdctl show
         self.nodes = []
         for i, zone in enumerate(zones or "abcdefghi"[:size]):
             self.nodes.append(Node(self, f"n{i + 1}", zone))
@@ -269,7 +272,8 @@ class Cluster:
 
     # ---- State ----
 
-    def channel(self, port, client="app", pki=None, host="127.0.0.1"):
+    def channel(self, port, client=None, pki=None, host="127.0.0.1"):
+        client = client or self.caller
         pki = pki or self.pki
         credentials = grpc.ssl_channel_credentials(
             pki.read("ca.crt"), pki.read(f"{client}.key"), pki.read(f"{client}.crt"))
@@ -323,8 +327,8 @@ class Cluster:
 
     def etcdctl_command(self, *arguments, nodes=None):
         return ["etcdctl", "--endpoints", self.endpoints(nodes),
-                "--cacert", self.pki.path("ca.crt"), "--cert", self.pki.path("app.crt"),
-                "--key", self.pki.path("app.key"), *arguments]
+                "--cacert", self.pki.path("ca.crt"), "--cert", self.pki.path(f"{self.caller}.crt"),
+                "--key", self.pki.path(f"{self.caller}.key"), *arguments]
 
     def etcdctl(self, *arguments, nodes=None, check=True, stdin="", timeout=PATIENCE_S):
         result = subprocess.run(self.etcdctl_command(*arguments, nodes=nodes), input=stdin,

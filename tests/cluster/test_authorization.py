@@ -1,19 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The authorisation matrix: every method for every kind of client.
+"""The authorisation matrix: every method, by gRPC and on each of its JSON paths, for every kind of client.
 
 A method that a node serves and that this table lacks fails the test.
 """
 
+import http.client
+import json
 import pathlib
 import re
 
 import grpc
+import messages
 import pytest
 from cluster import PATIENCE_S, Cluster, Pki, wait_for
 from etcd3 import etcdrpc
 from faults import give_clocks, set_clock
+from google.protobuf import json_format
 
 API = pathlib.Path(__file__).resolve().parents[2] / "node" / "api" / "api.c"
+# (path, method, the name of its request)
+PATHS = re.findall(r'\{"(/[^"]+)",\s+"/([^"]+)",\s+&[a-z0-9]+__(\w+)__descriptor',
+                   (API.parents[2] / "proto" / "gateway.c").read_text(encoding="utf-8"))
 DAY_S = 86400
 
 # ---- Who ----
@@ -169,7 +176,18 @@ class Client:
         return etcdrpc.AuthenticateResponse.FromString(answer).token
 
 
-@pytest.fixture(scope="module")
+def post(cluster, path, body, headers=(), **certificate):
+    """The first value of the answer."""
+    connection = http.client.HTTPSConnection("127.0.0.1", cluster.nodes[0].client_port, timeout=PATIENCE_S,
+                                             context=cluster.tls_context(alpn=(), **certificate))
+    try:
+        connection.request("POST", f"/v3{path}", body, dict(headers))
+        return json.loads(connection.getresponse().readline())
+    finally:
+        connection.close()
+
+
+@pytest.fixture
 def guarded(tmp_path_factory):
     """One node, whose clock can be set, and a client of each kind."""
     cluster = Cluster(tmp_path_factory.mktemp("matrix"), 1, login={"attempts_max": 3, "lockout_ms": DAY_S * 1000})
@@ -230,6 +248,26 @@ def test_who_may_call_what(guarded):
     assert wrong == []
 
 
+def test_who_may_post_what(guarded):
+    cluster, clients = guarded
+    types = {name.lower(): kind for name, kind in vars(messages).items()}
+    rows = [(path, types[kind.replace("_", "")].FromString(request), who)
+            for method, request, who in METHODS for path, its, kind in PATHS if its == method]
+    assert len({path for path, _, _ in rows}) == len(PATHS) > 45
+    wrong = []
+    for path, request, who in rows:
+        if path.endswith("lease/revoke"):  # the row before may have ended it
+            clients["root"].call("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9))
+            clients["root"].call("etcdserverpb.KV/Put", KEY + field(3, 9))
+        for name, client in clients.items():
+            answer = json.dumps(post(cluster, path, json_format.MessageToJson(request),
+                                     [("Authorization", token) for _, token in client.metadata]))
+            refusals = {text for _, text in REFUSALS.values() if f'{text}"' in answer}
+            if refusals != (set() if name in who else {REFUSALS[name][1]}):
+                wrong.append(f"{path} {request} {name}: {answer:.300}")
+    assert wrong == []
+
+
 def test_strangers_get_no_connection(guarded, tmp_path):
     cluster, _ = guarded
     node = cluster.nodes[0]
@@ -245,23 +283,25 @@ def test_strangers_get_no_connection(guarded, tmp_path):
     for client in (nobody, stranger):
         for method, request, _ in METHODS:
             assert client.call(method, request).code() == grpc.StatusCode.UNAVAILABLE, method
+    for certificate in ({"certificate": False}, {"pki": foreign}):
+        for path, _, _ in PATHS:
+            with pytest.raises(OSError):
+                post(cluster, path, "{}", **certificate)
 
 
 def test_guessing_locks_out(guarded):
     cluster, _ = guarded
     node = cluster.nodes[0]
     client = Client(node)
-    cluster.etcdctl("auth", "enable")
     request = field(1, "guessed") + field(2, "wrong")
 
     def is_locked():
-        client.call("etcdserverpb.Auth/Authenticate", request)
+        for _ in range(4):
+            client.call("etcdserverpb.Auth/Authenticate", request)
         answer = client.call("etcdserverpb.Auth/Authenticate",
                              field(1, "guessed") + field(2, "guessed"))
         return not isinstance(answer, bytes) and "authentication failed" in answer.details()
 
-    for _ in range(4):
-        client.call("etcdserverpb.Auth/Authenticate", request)
     wait_for(is_locked, "the user to be locked out")
     cluster.pki.client("root")
     assert cluster.strongroom("user", "unlock", "guessed", check=False).returncode == 1

@@ -22,9 +22,9 @@ def installed(tmp_path_factory):
     return directory
 
 
-def test_npm_etcd3(shared, installed):
-    pki = shared.pki
-    for node in shared.nodes:
+def test_npm_etcd3(guarded, installed):
+    pki = guarded.pki
+    for node in guarded.nodes:
         result = subprocess.run(["node", "client.js", node.endpoint, pki.path("ca.crt"),
                                  pki.path("app.crt"), pki.path("app.key")],
                                 cwd=installed, capture_output=True, text=True, timeout=60)

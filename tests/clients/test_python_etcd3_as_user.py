@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Debian's python3-etcd3 with a token. tests/cluster has it without."""
+
+import queue
+
+import etcd3
+import grpc
+import pytest
+from cluster import PATIENCE_S
+
+
+@pytest.fixture(params=range(3))
+def client(guarded, request):
+    pki = guarded.pki
+    with etcd3.client("localhost", guarded.nodes[request.param].client_port, ca_cert=pki.path("ca.crt"),
+                      cert_cert=pki.path("app.crt"), cert_key=pki.path("app.key"), user="service",
+                      password="only-for-tests", timeout=PATIENCE_S) as client:
+        yield client
+
+
+# The thread of this client's watches ends with an exception when its channel is closed.
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+def test_a_leased_key_is_watched(client):
+    answers = queue.Queue()
+    watch = client.add_watch_callback("/service/a", answers.put)
+    lease = client.lease(600)
+    client.put("/service/a", "1", lease=lease)
+    assert answers.get(timeout=PATIENCE_S).events[0].value == b"1"
+    assert lease.refresh()[0].TTL == 600 and lease.keys == [b"/service/a"]
+    lease.revoke()
+    assert isinstance(answers.get(timeout=PATIENCE_S).events[0], etcd3.events.DeleteEvent)
+    client.cancel_watch(watch)
+
+
+def test_a_lock_and_other_keys(client):
+    with client.lock("python", ttl=600) as held:
+        assert held.is_acquired()
+    assert not held.is_acquired()
+    with pytest.raises(grpc.RpcError, match="permission denied"):
+        client.get("other")
