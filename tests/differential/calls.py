@@ -18,9 +18,8 @@ REVISIONS = {"revision", "min_mod_revision", "max_mod_revision", "min_create_rev
 
 
 class Calls:
-    def __init__(self, seed, has_leases):
+    def __init__(self, seed):
         self.random = random.Random(seed)
-        self.has_leases = has_leases
         self.written = 0  # about how many revisions there are by now
 
     def rarely(self, odds=10):
@@ -42,7 +41,7 @@ class Calls:
         return self.random.randrange(1, self.written + 2)
 
     def lease(self):
-        return self.random.choice(LEASES) if self.rarely(4 if self.has_leases else 40) else 0
+        return self.random.choice(LEASES) if self.rarely(4) else 0
 
     # ---- Requests ----
 
@@ -168,13 +167,12 @@ class Calls:
                  ("DeleteRange", self.delete, 3), ("RangeStream", self.plain_range, 3),
                  ("Compact", self.compaction, 2), ("Watch", self.watch, 2),
                  ("HashKV", lambda: m.HashKVRequest(revision=self.of(0, self.revision())), 2)]
-        if self.has_leases:
-            kinds += [("LeaseGrant", self.grant, 4), ("LeaseRevoke", self.revoke, 2),
-                      ("LeaseTimeToLive", self.time_to_live, 2),
-                      ("LeaseLeases", m.LeaseLeasesRequest, 1), ("Lock", self.lock, 2),
-                      ("Unlock", self.unlock, 1), ("Campaign", self.campaign, 2),
-                      ("Proclaim", self.proclaim, 1), ("Resign", self.resign, 1),
-                      ("Leader", lambda: m.LeaderRequest(name=b"vote"), 1)]
+        kinds += [("LeaseGrant", self.grant, 4), ("LeaseRevoke", self.revoke, 2),
+                  ("LeaseTimeToLive", self.time_to_live, 2),
+                  ("LeaseLeases", m.LeaseLeasesRequest, 1), ("Lock", self.lock, 2),
+                  ("Unlock", self.unlock, 1), ("Campaign", self.campaign, 2),
+                  ("Proclaim", self.proclaim, 1), ("Resign", self.resign, 1),
+                  ("Leader", lambda: m.LeaderRequest(name=b"vote"), 1)]
         chosen = self.random.choices(kinds, [weight for _, _, weight in kinds], k=length)
         return [(method, make()) for method, make, _ in chosen]
 

@@ -18,11 +18,11 @@ class Gateway:
         self.connection = (http.client.HTTPSConnection(address, context=tls, timeout=30) if tls
                            else http.client.HTTPConnection(address, timeout=30))
 
-    def ask(self, method, request):
+    def ask(self, method, request, token=None):
         """The answer's JSON; of an error its status, code and text, since releases dress it in other
         ways."""
         body = json_format.MessageToJson(request, preserving_proto_field_name=True)
-        self.connection.request("POST", f"/v3/{PATHS[method]}", body)
+        self.connection.request("POST", f"/v3/{PATHS[method]}", body, {"Authorization": token} if token else {})
         response = self.connection.getresponse()
         answer = json.loads(response.read())
         if response.status != 200:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Two servers that get the same calls: a real etcd and a Strongroom."""
 
-import concurrent.futures
+import os
 import queue
 import re
 import ssl
@@ -81,10 +81,11 @@ def merged(parts):
 class Watch:
     """A watcher that goes on while other calls are made."""
 
-    def __init__(self, server, request):
+    def __init__(self, server, request, token=None):
         self.requests = queue.SimpleQueue()
         self.requests.put(m.WatchRequest(create_request=request))
-        self.call = server.watch(iter(self.requests.get, None), timeout=60)
+        self.call = server.watch(iter(self.requests.get, None), timeout=60,
+                                 metadata=(("token", token),) if token else None)
         created = next(self.call)
         self.found = [(created.created, created.canceled, created.cancel_reason)]
         self.is_over = created.canceled
@@ -98,6 +99,10 @@ class Watch:
                 self.found.append(response.compact_revision)
             self.is_over = response.canceled or any(
                 event.kv.mod_revision >= last for event in response.events)
+        return self.close()
+
+    def close(self):
+        """Returns what came."""
         self.requests.put(None)
         self.call.cancel()
         return self.found
@@ -108,11 +113,13 @@ class Etcd(Server):
         port = free_port()
         urls = [f"http://127.0.0.1:{number}" for number in (port, free_port())]
         command = [program, "--data-dir", f"{directory}/etcd", "--log-level", "error",
+                   "--unsafe-no-fsync", "--bcrypt-cost", "4",
                    "--listen-client-urls", urls[0], "--advertise-client-urls", urls[0],
                    "--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1],
                    "--initial-cluster", f"default={urls[1]}"]
         with open(f"{directory}/etcd.log", "wb") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
+            self.process = subprocess.Popen(command, stdout=log, stderr=log,
+                                            env={**os.environ, "GOMAXPROCS": "1", "GOGC": "400"})
         super().__init__(grpc.insecure_channel(f"127.0.0.1:{port}"))
         self.gateway = Gateway(f"127.0.0.1:{port}")
 
@@ -130,14 +137,18 @@ class Etcd(Server):
 
 
 class Strongroom(Server):
-    def __init__(self, directory):
-        self.cluster = Cluster(directory, 1)
+    """Of several nodes, a follower is asked."""
+
+    def __init__(self, directory, size=1):
+        self.cluster = Cluster(directory, size, election_timeout_ms=2000)
         self.cluster.start()
-        super().__init__(self.cluster.nodes[0].channel())
+        self.cluster.wait_caught_up()
+        node = (self.cluster.followers() or self.cluster.nodes)[0]
+        super().__init__(node.channel())
         pki = self.cluster.pki
         tls = ssl.create_default_context(cafile=pki.path("ca.crt"))
         tls.load_cert_chain(pki.path("app.crt"), pki.path("app.key"))
-        self.gateway = Gateway(f"127.0.0.1:{self.cluster.nodes[0].client_port}", tls)
+        self.gateway = Gateway(f"127.0.0.1:{node.client_port}", tls)
 
     def close(self):
         super().close()
@@ -149,20 +160,15 @@ class Pair:
 
     def __init__(self, ours, theirs):
         self.ours, self.theirs = ours, theirs
-        self.threads = concurrent.futures.ThreadPoolExecutor(2)
-        self.has_leases = not isinstance(ours.ask("LeaseLeases", m.LeaseLeasesRequest()), tuple)
 
     def ask(self, method, request, as_json=False, tokens=(None, None)):
         """What both answer, as a message or as JSON."""
-        if as_json and method in PATHS:
-            future = self.threads.submit(self.theirs.gateway.ask, method, request)
-            return self.ours.gateway.ask(method, request), future.result()
-        future = self.threads.submit(self.theirs.ask, method, request, tokens[1])
-        return self.ours.ask(method, request, tokens[0]), future.result()
+        as_json = as_json and method in PATHS
+        return [(server.gateway if as_json else server).ask(method, request, token)
+                for server, token in zip((self.ours, self.theirs), tokens)]
 
-    def watch(self, request):
-        theirs = self.threads.submit(Watch, self.theirs, request)
-        return Watch(self.ours, request), theirs.result()
+    def watch(self, request, tokens=(None, None)):
+        return Watch(self.ours, request, tokens[0]), Watch(self.theirs, request, tokens[1])
 
     def events(self, request, watches):
         """What each of two watches for request saw, up to a change of its first key."""
@@ -172,15 +178,13 @@ class Pair:
             deleted = self.ask("DeleteRange", m.DeleteRangeRequest(key=key))[0]
             sees_deletes = m.WatchCreateRequest.NODELETE not in request.filters
             last = (deleted if sees_deletes else put).header.revision
-        theirs = self.threads.submit(watches[1].events, last)
-        return watches[0].events(last), theirs.result()
+        return [watch.events(last) for watch in watches]
 
     def begin(self):
         """Leave no key, no lease and no history. Returns the revision that both have then."""
-        if self.has_leases:
-            for server in (self.ours, self.theirs):
-                for lease in server.ask("LeaseLeases", m.LeaseLeasesRequest()).leases:
-                    server.ask("LeaseRevoke", m.LeaseRevokeRequest(ID=lease.ID))
+        for server in (self.ours, self.theirs):
+            for lease in server.ask("LeaseLeases", m.LeaseLeasesRequest()).leases:
+                server.ask("LeaseRevoke", m.LeaseRevokeRequest(ID=lease.ID))
         put = m.PutRequest(key=b"x")
         answers = self.ask("Put", put)
         assert not any(isinstance(answer, tuple) for answer in answers), answers
@@ -193,6 +197,5 @@ class Pair:
         return revisions[0] + 1
 
     def close(self):
-        self.threads.shutdown()
         self.ours.close()
         self.theirs.close()

@@ -16,8 +16,11 @@ from programs import program
 from servers import Etcd, Pair, Strongroom
 from shrink import shrink
 
-SEQUENCES = 5000 if os.environ.get("STRONGROOM_SOAK") else 500
-SEQUENCES_NEWEST = SEQUENCES // 5  # each takes some times as long
+# (etcd, nodes of ours, sequences). Each row has seeds of its own, and rows may run side by side.
+if os.environ.get("STRONGROOM_SOAK"):
+    RUNS = [("newest", 1, 5000)] * 16 + [("newest", 3, 5000)] * 4
+else:
+    RUNS = [("installed", 1, 300), ("installed", 3, 200), ("newest", 1, 100), ("newest", 3, 100)]
 CALLS = 12
 DOCUMENT = pathlib.Path(__file__).resolve().parents[2] / "docs" / "etcd-compatibility.md"
 
@@ -108,11 +111,11 @@ MEANT = {
 }
 
 
-@pytest.fixture(scope="module", params=["installed", "newest"])
-def pair(request, tmp_path_factory):
-    etcd = program("etcd") if request.param == "newest" else "etcd"
-    directory = tmp_path_factory.mktemp("differential")
-    pair = Pair(Strongroom(directory), Etcd(directory, etcd))
+@pytest.fixture
+def pair(row, tmp_path):
+    release, nodes, _ = RUNS[row]
+    etcd = program("etcd") if release == "newest" else "etcd"
+    pair = Pair(Strongroom(tmp_path, nodes), Etcd(tmp_path, etcd))
     yield pair
     pair.close()
 
@@ -139,8 +142,17 @@ def comparable(answer):
 def difference(pair, calls, as_json):
     """The first call that is answered differently, and both answers. None: there is none, or one that
     is meant, and from there on both have another state."""
-    base = pair.begin()
     watches = []
+    try:
+        return compare(pair, calls, as_json, watches)
+    finally:
+        for _, both in watches:
+            for watch in both:
+                watch.close()
+
+
+def compare(pair, calls, as_json, watches):
+    base = pair.begin()
     compacts = any(method == "Compact" for method, _ in calls)
     for method, request in calls:
         lease = {"LeaseGrant": "ID", "Lock": "lease", "Campaign": "lease"}.get(method)
@@ -165,20 +177,21 @@ def difference(pair, calls, as_json):
     return None
 
 
-def test_same_answers(pair, record_property):
-    first = int(os.environ.get("STRONGROOM_SEED", 1))
-    sequences = SEQUENCES if pair.theirs.version < (3, 6) else SEQUENCES_NEWEST
+@pytest.mark.parametrize("row", range(len(RUNS)))
+def test_same_answers(row, pair, record_property):
+    _, nodes, sequences = RUNS[row]
+    first = int(os.environ.get("STRONGROOM_SEED", 1 + sum(count for *_, count in RUNS[:row])))
     for seed in range(first, first + sequences):
-        calls = Calls(seed, pair.has_leases).draw(CALLS)
+        calls = Calls(seed).draw(CALLS)
         as_json = seed % 4 == 0
-        if difference(pair, calls, as_json) is not None:
+        if found := difference(pair, calls, as_json):
             calls = shrink(calls, lambda some: difference(pair, some, as_json) is not None)
-            method, ours, theirs = difference(pair, calls, as_json)
+            method, ours, theirs = difference(pair, calls, as_json) or found
             steps = "\n".join(f"{name} {{ {str(request)} }}" for name, request in calls)
             pytest.fail(f"STRONGROOM_SEED={seed}: {method} differs {'in JSON ' if as_json else ''}after\n{steps}\n"
                         f"etcd {pair.theirs.version}:\n{theirs}\nStrongroom:\n{ours}",
                         pytrace=False)
-    record_property("figures", f"{sequences} sequences, etcd {pair.theirs.version}")
+    record_property("figures", f"{sequences} sequences, {nodes} of our nodes, etcd {pair.theirs.version}")
 
 
 def test_what_is_meant_to_differ_is_documented():

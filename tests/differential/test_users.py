@@ -6,6 +6,7 @@ import os
 
 import messages as m
 import pytest
+from calls import bind
 from programs import program
 from servers import Etcd, Pair, Strongroom
 from shrink import shrink
@@ -20,7 +21,7 @@ CALLS = 40
 def pair(tmp_path_factory):
     etcd = program("etcd")
     directory = tmp_path_factory.mktemp("users")
-    pair = Pair(Strongroom(directory), Etcd(directory, etcd))
+    pair = Pair(Strongroom(directory, 3), Etcd(directory, etcd))
     yield pair
     pair.close()
 
@@ -42,10 +43,13 @@ class Users:
         answers = self.ask("root", method, request)
         assert not any(isinstance(answer, tuple) for answer in answers), answers
 
-    def ask(self, user, method, request):
+    def ask(self, user, method, request, as_json=False):
         if method in ("UserAdd", "UserChangePassword"):
             self.strangers.discard(request.name)
-        return self.pair.ask(method, request, tokens=self.tokens.get(user, ("none", "none")))
+        tokens = self.tokens.get(user, ("none", "none"))
+        if method == "Watch":  # whether it is created
+            return [watch.close()[0] for watch in self.pair.watch(request, tokens)]
+        return self.pair.ask(method, request, as_json, tokens)
 
     def log_in(self, user, password):
         """Both answers, without the tokens."""
@@ -68,8 +72,8 @@ class Users:
                 server.ask("RoleDelete", m.AuthRoleDeleteRequest(role=role))
 
 
-def difference(pair, calls):
-    pair.begin()
+def difference(pair, calls, as_json):
+    base = pair.begin()
     users = Users(pair)
     try:
         for user, method, request in calls:
@@ -77,7 +81,7 @@ def difference(pair, calls):
                 ours, theirs = map(comparable, users.log_in(user, PASSWORDS[0]))
                 if ours != theirs:
                     return "Authenticate", ours, theirs
-            ours, theirs = map(comparable, users.ask(user, method, request))
+            ours, theirs = map(comparable, users.ask(user, method, bind(request, base), as_json))
             if ours != theirs:
                 if not any(knows(request, ours, theirs) for knows in MEANT.values()):
                     return f"{method} by {user}", ours, theirs
@@ -91,10 +95,11 @@ def difference(pair, calls):
 def test_same_rights(pair, record_property):
     first = int(os.environ.get("STRONGROOM_SEED", 1))
     for seed in range(first, first + SEQUENCES):
-        calls = UserCalls(seed, has_leases=False).draw(CALLS)
-        if difference(pair, calls) is not None:
-            calls = shrink(calls, lambda some: difference(pair, some) is not None)
-            what, ours, theirs = difference(pair, calls)
+        calls = UserCalls(seed).draw(CALLS)
+        as_json = seed % 4 == 0
+        if found := difference(pair, calls, as_json):
+            calls = shrink(calls, lambda some: difference(pair, some, as_json) is not None)
+            what, ours, theirs = difference(pair, calls, as_json) or found
             steps = "\n".join(f"{user}: {name} {{ {str(request)} }}" for user, name, request in calls)
             pytest.fail(f"STRONGROOM_SEED={seed}: {what} differs after\n{steps}\n"
                         f"etcd {pair.theirs.version}:\n{theirs}\nStrongroom:\n{ours}",

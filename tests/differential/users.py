@@ -50,9 +50,16 @@ class UserCalls(Calls):
             ("AuthStatus", m.AuthStatusRequest, 1)]
         calls = [("Put", self.put, 5), ("Range", self.plain_range, 5), ("Txn", self.txn, 3),
                  ("DeleteRange", self.delete, 3), ("RangeStream", self.plain_range, 1),
+                 ("LeaseGrant", self.grant, 3), ("LeaseRevoke", self.revoke, 1),
+                 ("LeaseTimeToLive", self.time_to_live, 2), ("Compact", self.compaction, 1),
+                 ("Watch", self.watch, 2),
                  ("UserGet", lambda: m.AuthUserGetRequest(name=self.user()), 1),
                  ("RoleGet", lambda: m.AuthRoleGetRequest(role=self.role()), 1)]
         drawn = []
+        if not self.rarely(4):  # otherwise few get far enough to be permitted something
+            drawn = [("root", "UserAdd", m.AuthUserAddRequest(name="ann", password=PASSWORDS[0])),
+                     ("root", "RoleAdd", m.AuthRoleAddRequest(name="one")),
+                     ("root", "UserGrantRole", m.AuthUserGrantRoleRequest(user="ann", role="one"))]
         for _ in range(length):
             changes_users = self.rarely(2)
             kinds = changes if changes_users else calls
