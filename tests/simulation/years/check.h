@@ -68,9 +68,10 @@ static inline void show(struct years *years)
     }
     for (size_t i = 0; i < record->n_entry; i++) {
         const Strongroom__OffsiteEntry *entry = record->entry[i];
-        print_error("%s %llu: revision %lld, %llu to %llu\n", entry->target,
+        print_error("%s %llu: revision %lld, %llu to %llu%s\n", entry->target,
                     (unsigned long long)entry->sequence, (long long)entry->revision,
-                    (unsigned long long)entry->begun_ms, (unsigned long long)entry->ended_ms);
+                    (unsigned long long)entry->begun_ms, (unsigned long long)entry->ended_ms,
+                    entry->missing_ms != 0 ? ", missing" : "");
     }
     world_record_free(record);
 }
@@ -186,8 +187,9 @@ static inline void check_living(struct years *years)
     struct sr_backup_window window;
     const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
     struct sr_plan_wish wish = {.cluster_id = sr_backup_place(record, name, FIXTURE_CLUSTER)};
-    if (newest != NULL && sr_backup_can_open(record, newest) && chance(years, 2) == 0) {
-        wish.public_key = record->public_key.data; /* it has signed a snapshot */
+    if (newest != NULL && sr_backup_can_open(record, newest) && chance(years, 2) == 0 &&
+        newest->missing_ms == 0) {
+        wish.public_key = record->public_key.data; /* it has signed a snapshot that is there */
     }
     if (!sr_backup_window(record, name, &window) || years->place.away || years->harmed > 0) {
         years->counts.impossible++;
