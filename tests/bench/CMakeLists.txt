@@ -4,7 +4,7 @@ target_link_libraries(store_bench PRIVATE sr_archive)
 
 # The load program for tests/bench/run: one thread, any etcd v3 server over TLS.
 add_executable(strongroom-load load.c load_connection.c load_ops.c load_histogram.c
-    load_gaps.c)
+    load_gaps.c load_options.c load_streams.c)
 target_link_libraries(strongroom-load PRIVATE sr_base PkgConfig::libnghttp2 PkgConfig::openssl)
 
 add_executable(raftlog_bench raftlog_bench.c)

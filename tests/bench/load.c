@@ -5,7 +5,6 @@
  */
 #include "tests/bench/load.h"
 
-#include <getopt.h>
 #include <openssl/err.h>
 #include <signal.h>
 #include <stdio.h>
@@ -17,15 +16,14 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 
-#define CONNECTIONS_MAX 1024
-#define ENDPOINTS_MAX   16
-#define PAUSE_NS        UINT64_C(10000000)
+#define ENDPOINTS_MAX 16
+#define PAUSE_NS      UINT64_C(10000000)
 
 static struct {
     struct load_options options;
-    struct load_connection *connections[CONNECTIONS_MAX]; /* NULL: lost */
-    bool wants_write[CONNECTIONS_MAX];
-    unsigned at_endpoint[CONNECTIONS_MAX];
+    struct load_connection *connections[LOAD_CONNECTIONS_MAX]; /* NULL: lost */
+    bool wants_write[LOAD_CONNECTIONS_MAX];
+    unsigned at_endpoint[LOAD_CONNECTIONS_MAX];
     char *endpoints[ENDPOINTS_MAX];
     unsigned endpoint_count;
     struct load_events events;
@@ -42,13 +40,14 @@ static struct {
                      .clients = 1,
                      .connections = 0,
                      .keys = 1000000,
+                     .per_call = 1,
                      .value_bytes = 256,
                      .seconds = 10,
                      .seed = 1}};
 
 static void start_at(struct load_client *client, uint64_t at_ns)
 {
-    bool over = run.options.op != LOAD_FILL && at_ns >= run.end_ns;
+    bool over = run.options.op != LOAD_FILL && run.options.op != LOAD_GRANT && at_ns >= run.end_ns;
     if (over || !load_next_request(&client->request)) {
         return;
     }
@@ -193,109 +192,6 @@ static void connect_all(SSL_CTX *tls, char *list)
     }
 }
 
-static enum load_op parse_op(const char *name)
-{
-    static const char *const names[] = {"put", "get", "sget", "mix", "fill", "watch"};
-    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strcmp(name, names[i]) == 0) {
-            return (enum load_op)i;
-        }
-    }
-    load_die("--op must be put, get, sget, mix, fill or watch", name);
-}
-
-static void print_help(void)
-{
-    puts(
-        "usage: strongroom-load --endpoints H:P[,H:P] --cacert F --cert F --key F\n"
-        "  --op put|get|sget|mix|fill   what to do (sget: serializable get; mix: 90 % gets)\n"
-        "  --op watch                   each client watches a key; calls are the events that came\n"
-        "  --clients N                  calls open at a time\n"
-        "  --connections N              default: the smaller of clients and 16\n"
-        "  --keys N --value-bytes N     key space and size of values\n"
-        "  --seconds S                  how long (fill: until every key is written)\n"
-        "  --rate N                     begin N calls a second; a call counts from when it was\n"
-        "                               due. Default: the next call after the last answer\n"
-        "  --survive                    connect to the next endpoint when a server dies, and tell\n"
-        "                               how long nothing worked\n"
-        "  --seed N");
-    exit(0);
-}
-
-static void parse(int argc, char **argv)
-{
-    static const struct option names[] = {
-        {"endpoints", 1, NULL, 'e'},   {"cacert", 1, NULL, 'a'}, {"cert", 1, NULL, 'c'},
-        {"key", 1, NULL, 'k'},         {"op", 1, NULL, 'o'},     {"clients", 1, NULL, 'n'},
-        {"connections", 1, NULL, 'm'}, {"keys", 1, NULL, 'K'},   {"value-bytes", 1, NULL, 'v'},
-        {"seconds", 1, NULL, 's'},     {"seed", 1, NULL, 'S'},   {"survive", 0, NULL, 'u'},
-        {"rate", 1, NULL, 'r'},        {"help", 0, NULL, 'h'},   {NULL, 0, NULL, 0}};
-    struct load_options *options = &run.options;
-    int option = 0;
-    while ((option = getopt_long(argc, argv, "", names, NULL)) != -1) {
-        switch (option) {
-        case 'e':
-            options->endpoints = optarg;
-            break;
-        case 'a':
-            options->ca = optarg;
-            break;
-        case 'c':
-            options->certificate = optarg;
-            break;
-        case 'k':
-            options->key = optarg;
-            break;
-        case 'o':
-            options->op = parse_op(optarg);
-            break;
-        case 'n':
-            options->clients = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 'm':
-            options->connections = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 'K':
-            options->keys = strtoull(optarg, NULL, 10);
-            break;
-        case 'v':
-            options->value_bytes = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 's':
-            options->seconds = strtod(optarg, NULL);
-            break;
-        case 'r':
-            options->rate = strtod(optarg, NULL);
-            break;
-        case 'S':
-            options->seed = strtoull(optarg, NULL, 10);
-            break;
-        case 'u':
-            options->survive = true;
-            break;
-        case 'h':
-            print_help();
-            break;
-        default:
-            exit(2);
-        }
-    }
-    if (options->endpoints == NULL || options->ca == NULL || options->certificate == NULL ||
-        options->key == NULL || options->clients == 0 || options->keys == 0) {
-        load_die("usage", "--endpoints, --cacert, --cert and --key are required; see --help");
-    }
-    if (options->rate < 0 ||
-        (options->rate > 0 && (options->survive || options->op == LOAD_FILL))) {
-        load_die("--rate", "above 0, and not with --survive or --op fill");
-    }
-    if (options->connections == 0) {
-        options->connections = options->clients < 16 ? options->clients : 16;
-    }
-    if (options->connections > CONNECTIONS_MAX || options->connections > options->clients) {
-        load_die("--connections", "at most 1024, and at most one a client");
-    }
-}
-
 /* ---- the loop ---- */
 
 static void flush_all(int epoll)
@@ -310,10 +206,23 @@ static void flush_all(int epoll)
     }
 }
 
+static volatile sig_atomic_t is_terminated;
+
+static void on_terminate(int number)
+{
+    (void)number;
+    is_terminated = true;
+}
+
+static bool stays_open(void)
+{
+    return run.options.op == LOAD_WATCH || run.options.op == LOAD_RENEW;
+}
+
 static bool is_over(void)
 {
-    if (run.options.survive || run.options.op == LOAD_WATCH) {
-        return sr_clock_monotonic_ns() >= run.end_ns;
+    if (run.options.survive || stays_open()) {
+        return is_terminated || sr_clock_monotonic_ns() >= run.end_ns;
     }
     return run.open == 0 && (run.options.rate == 0 || run.due_ns >= run.end_ns);
 }
@@ -323,7 +232,7 @@ static int patience_ms(void)
     if (run.options.rate > 0) {
         return 1;
     }
-    return run.options.survive || run.options.op == LOAD_WATCH ? 5 : 1000;
+    return run.options.survive ? 5 : 1000;
 }
 
 static void loop(SSL_CTX *tls)
@@ -356,14 +265,6 @@ static void loop(SSL_CTX *tls)
     }
 }
 
-static void count_events(void)
-{
-    for (unsigned i = 0; i < run.options.clients; i++) {
-        run.good += run.clients[i].events;
-        run.bad += !run.clients[i].is_watching;
-    }
-}
-
 static double cpu_seconds(void)
 {
     struct rusage usage;
@@ -389,7 +290,10 @@ static void report(double seconds, double cpu)
 
 int main(int argc, char **argv)
 {
-    parse(argc, argv);
+    load_parse(argc, argv, &run.options);
+    if (stays_open()) {
+        signal(SIGTERM, on_terminate);
+    }
     signal(SIGPIPE, SIG_IGN);
     load_ops_init(&run.options);
     SSL_CTX *tls = make_tls(&run.options);
@@ -401,8 +305,10 @@ int main(int argc, char **argv)
     run.due_ns = run.begin_ns;
     run.end_ns = run.begin_ns + (uint64_t)(run.options.seconds * 1e9);
     loop(tls);
-    if (run.options.op == LOAD_WATCH) {
-        count_events();
+    if (run.clients[0].request.is_stream) {
+        run.good = load_counts.good;
+        run.bad += load_counts.bad;
+        run.latencies = load_counts.deliveries;
     }
     report((double)(sr_clock_monotonic_ns() - run.begin_ns) / 1e9, cpu_seconds() - cpu_before);
     for (unsigned i = 0; i < run.options.connections; i++) {

@@ -28,7 +28,19 @@ uint64_t load_histogram_quantile(const struct load_histogram *histogram, double 
 
 /* ---- operations ---- */
 
-enum load_op { LOAD_PUT, LOAD_GET, LOAD_SERIALIZABLE_GET, LOAD_MIX, LOAD_FILL, LOAD_WATCH };
+#define LOAD_CONNECTIONS_MAX 1024
+
+enum load_op {
+    LOAD_PUT,
+    LOAD_GET,
+    LOAD_SERIALIZABLE_GET,
+    LOAD_MIX,
+    LOAD_FILL,
+    LOAD_WATCH,
+    LOAD_GRANT,
+    LOAD_RENEW,
+    LOAD_RANGE_STREAM
+};
 
 struct load_options {
     const char *endpoints; /* comma-separated host:port, https:// allowed */
@@ -38,23 +50,31 @@ struct load_options {
     enum load_op op;
     unsigned clients;
     unsigned connections;
-    uint64_t keys;
+    uint64_t keys; /* or leases */
+    uint64_t first_key;
+    unsigned per_call; /* watchers, or renewals on their way */
+    const char *token; /* NULL: none */
     unsigned value_bytes;
     double seconds; /* fill: until all keys are written */
     double rate;    /* calls begun a second, all clients together; 0: as fast as answers come */
     bool survive;   /* a server may die: connect to the next, and note how long nothing worked */
     uint64_t seed;
 };
+/* Fill in @options from the command line, or end the program. */
+void load_parse(int argc, char **argv, struct load_options *options);
 
 /* What one client is to do next: a gRPC path and its framed request. */
 struct load_request {
     const char *path;
     bool is_get;
-    bool is_watch;
+    bool is_stream;        /* the answer has many messages */
+    bool stays_open;       /* more requests may follow */
     struct sr_buf message; /* with the five-byte gRPC prefix */
 };
 /* False when there is nothing left to do (fill). */
 bool load_next_request(struct load_request *request);
+/* Append the renewal of the next lease to @message. */
+void load_append_renewal(struct sr_buf *message);
 void load_ops_init(const struct load_options *options);
 
 /* ---- connections ---- */
@@ -70,10 +90,8 @@ struct load_client {
     struct load_client *next_idle; /* with a rate: waits for its turn */
     uint64_t resume_ns; /* survive: when it calls again after a failure; 0: it need not */
     size_t answer_bytes;
-    struct sr_buf message; /* of a watch: what has come of the next one, with its prefix */
-    uint64_t events;
-    bool is_watching; /* it has been told so */
-    int grpc_status;  /* -1: not seen */
+    struct sr_buf message; /* of a stream: what has come of the next one, with its prefix */
+    int grpc_status;       /* -1: not seen */
     char grpc_message[200];
     int32_t stream_id;
 };
@@ -97,6 +115,20 @@ bool load_readable(struct load_connection *connection);
  * breaks here is found to be lost when it is read. */
 bool load_flush(struct load_connection *connection);
 void load_connection_close(struct load_connection *connection);
+
+/* ---- streams: what is counted in their messages ---- */
+
+struct load_counts {
+    uint64_t good; /* events, renewals, keys */
+    uint64_t bad;
+    uint64_t watchers;                /* that were created */
+    struct load_histogram deliveries; /* from the beginning of a put to its event */
+};
+extern struct load_counts load_counts;
+/* Take the next bytes of the answer to @client. A renewal is followed by the next, in its request.
+ */
+void load_stream_take(const struct load_options *options, struct load_client *client,
+                      struct sr_bytes bytes);
 
 /* ---- gaps: times in which no call succeeded ---- */
 

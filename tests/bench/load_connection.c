@@ -23,6 +23,7 @@ struct load_connection {
     SSL *ssl;
     nghttp2_session *session;
     struct sr_buf out;
+    const struct load_options *options;
     const struct load_events *events;
     char authority[128];
 };
@@ -54,55 +55,21 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
-/* Count the events in a WatchResponse: its fields with the number 11. */
-static uint64_t count_events(const uint8_t *data, size_t size)
-{
-    struct sr_reader reader = sr_reader_of(data, size);
-    uint64_t events = 0;
-    while (sr_reader_left(&reader) > 0 && !reader.failed) {
-        uint8_t tag = sr_read_u8(&reader);
-        uint64_t value = 0;
-        unsigned shift = 0;
-        uint8_t byte = 0;
-        do {
-            byte = sr_read_u8(&reader);
-            value |= (uint64_t)(byte & 0x7f) << shift;
-            shift += 7;
-        } while (byte >= 0x80);
-        if ((tag & 7) == 2) {
-            (void)sr_read_bytes(&reader, (size_t)value);
-        }
-        events += tag == (11 << 3 | 2);
-    }
-    return events;
-}
-
-static void take_messages(struct load_client *client, const uint8_t *data, size_t size)
-{
-    struct sr_buf *message = &client->message;
-    sr_buf_append(message, data, size);
-    size_t at = 0;
-    while (message->size - at >= 5 &&
-           message->size - at >= 5 + (size_t)sr_get_u32(message->data + at + 1)) {
-        size_t length = sr_get_u32(message->data + at + 1);
-        client->events += count_events(message->data + at + 5, length);
-        client->is_watching = true;
-        at += 5 + length;
-    }
-    sr_buf_consume(message, at);
-}
-
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, const uint8_t *data,
                    size_t size, void *arg)
 {
     (void)flags;
-    (void)arg;
+    const struct load_connection *connection = arg;
     struct load_client *client = nghttp2_session_get_stream_user_data(session, stream_id);
-    if (client != NULL) {
-        client->answer_bytes += size;
-        if (client->request.is_watch) {
-            take_messages(client, data, size);
-        }
+    if (client == NULL) {
+        return 0;
+    }
+    client->answer_bytes += size;
+    if (client->request.is_stream) {
+        load_stream_take(connection->options, client, (struct sr_bytes){data, size});
+    }
+    if (client->request.stays_open && client->sent < client->request.message.size) {
+        (void)nghttp2_session_resume_data(session, stream_id);
     }
     return 0;
 }
@@ -134,11 +101,11 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *o
     size_t left = client->request.message.size - client->sent;
     size_t taken = left < size ? left : size;
     if (left == 0) {
-        return NGHTTP2_ERR_DEFERRED; /* a watch stays open */
+        return NGHTTP2_ERR_DEFERRED;
     }
     memcpy(out, client->request.message.data + client->sent, taken);
     client->sent += taken;
-    if (taken == left && !client->request.is_watch) {
+    if (taken == left && !client->request.stays_open) {
         *flags |= NGHTTP2_DATA_FLAG_EOF;
     }
     return (ssize_t)taken;
@@ -173,6 +140,7 @@ static nghttp2_session *make_session(struct load_connection *connection)
 
 void load_submit(struct load_connection *connection, struct load_client *client)
 {
+    const char *token = connection->options->token;
     const nghttp2_nv headers[] = {
         HEADER(":method", "POST", 4),
         HEADER(":scheme", "https", 5),
@@ -180,14 +148,16 @@ void load_submit(struct load_connection *connection, struct load_client *client)
         HEADER(":authority", connection->authority, strlen(connection->authority)),
         HEADER("content-type", "application/grpc", 16),
         HEADER("te", "trailers", 8),
+        HEADER("token", token, token == NULL ? 0 : strlen(token)),
     };
     nghttp2_data_provider body = {.source.ptr = client, .read_callback = read_body};
     client->sent = 0;
     client->answer_bytes = 0;
     client->grpc_status = -1;
     client->grpc_message[0] = '\0';
-    client->stream_id = nghttp2_submit_request(connection->session, NULL, headers,
-                                               sizeof(headers) / sizeof(headers[0]), &body, client);
+    client->stream_id = nghttp2_submit_request(
+        connection->session, NULL, headers, sizeof(headers) / sizeof(headers[0]) - (token == NULL),
+        &body, client);
     if (client->stream_id < 0) {
         load_die("submit", nghttp2_strerror(client->stream_id));
     }
@@ -239,8 +209,8 @@ static struct load_connection *given_up(struct load_connection *connection, cons
 struct load_connection *load_connect(const struct load_options *options, SSL_CTX *tls,
                                      const char *endpoint, const struct load_events *events)
 {
-    (void)options;
     struct load_connection *connection = sr_zalloc(sizeof(*connection));
+    connection->options = options;
     connection->events = events;
     connection->fd = connect_to(endpoint, connection->authority, sizeof(connection->authority));
     if (connection->fd < 0) {

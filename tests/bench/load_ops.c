@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "tests/bench/load.h"
 
 #define KEY_BYTES  24
@@ -17,6 +18,7 @@ static struct {
     uint64_t random;
     uint64_t filled;
     uint64_t watched;
+    uint64_t renewed;
     uint8_t *pool; /* of random bytes, values are cut from it */
 } ops;
 
@@ -60,19 +62,43 @@ static void put_bytes(struct sr_buf *out, unsigned field, const void *data, size
     sr_buf_append(out, data, size);
 }
 
+static void put_number(struct sr_buf *out, unsigned field, uint64_t value)
+{
+    sr_buf_append_u8(out, (uint8_t)(field << 3));
+    put_varint(out, value);
+}
+
+static void put_key(struct sr_buf *out, unsigned field, uint64_t key)
+{
+    char name[KEY_BYTES + 8];
+    snprintf(name, sizeof(name), "/bench/key-%013llu",
+             (unsigned long long)(ops.options->first_key + key));
+    put_bytes(out, field, name, KEY_BYTES);
+}
+
+/* Returns where the message begins, for end_message. */
+static size_t begin_message(struct sr_buf *out)
+{
+    sr_buf_append(out, "\0\0\0\0\0", 5);
+    return out->size;
+}
+
+static void end_message(struct sr_buf *out, size_t begin)
+{
+    sr_put_u32(out->data + begin - 4, (uint32_t)(out->size - begin));
+}
+
+/* A request of one message, with a key first. */
 static void begin(struct load_request *request, const char *path, uint64_t key)
 {
-    char name[KEY_BYTES + 1];
-    snprintf(name, sizeof(name), "/bench/key-%013llu", (unsigned long long)key);
     request->path = path;
-    sr_buf_clear(&request->message);
-    sr_buf_append(&request->message, "\0\0\0\0\0", 5);
-    put_bytes(&request->message, 1, name, KEY_BYTES);
+    (void)begin_message(&request->message);
+    put_key(&request->message, 1, key);
 }
 
 static void end(struct load_request *request)
 {
-    sr_put_u32(request->message.data + 1, (uint32_t)(request->message.size - 5));
+    end_message(&request->message, 5);
 }
 
 static void make_put(struct load_request *request, uint64_t key)
@@ -84,6 +110,9 @@ static void make_put(struct load_request *request, uint64_t key)
         randomize(ops.pool + offset, ops.options->value_bytes);
     }
     put_bytes(&request->message, 2, ops.pool + offset, ops.options->value_bytes);
+    if (ops.options->op != LOAD_FILL && ops.options->value_bytes >= 8) { /* for who watches */
+        sr_put_u64(request->message.data + request->message.size - 8, sr_clock_monotonic_ns());
+    }
     request->is_get = false;
     end(request);
 }
@@ -98,23 +127,54 @@ static void make_get(struct load_request *request, uint64_t key, bool serializab
     end(request);
 }
 
-static void make_watch(struct load_request *request, uint64_t key)
+static void append_watcher(struct sr_buf *message)
 {
-    begin(request, "/etcdserverpb.Watch/Watch", key);
-    /* What is there is the content of a create_request: put its tag and length before it. */
-    struct sr_buf content = request->message;
-    request->message = (struct sr_buf){0};
-    sr_buf_append(&request->message, "\0\0\0\0\0", 5);
-    put_bytes(&request->message, 1, content.data + 5, content.size - 5);
-    sr_buf_close(&content);
-    request->is_get = false;
-    request->is_watch = true;
+    size_t begin = begin_message(message);
+    sr_buf_append_u8(message, 1 << 3 | 2); /* create_request */
+    put_varint(message, 2 + KEY_BYTES);
+    put_key(message, 1, ops.watched++ % ops.options->keys);
+    end_message(message, begin);
+}
+
+void load_append_renewal(struct sr_buf *message)
+{
+    size_t begin = begin_message(message);
+    put_number(message, 1, 1 + ops.renewed++ % ops.options->keys);
+    end_message(message, begin);
+}
+
+static void make_stream(struct load_request *request, const char *path,
+                        void (*append)(struct sr_buf *message))
+{
+    request->path = path;
+    request->is_stream = true;
+    request->stays_open = true;
+    for (unsigned i = 0; i < ops.options->per_call; i++) {
+        append(&request->message);
+    }
+}
+
+static void make_grant(struct load_request *request, uint64_t id)
+{
+    request->path = "/etcdserverpb.Lease/LeaseGrant";
+    (void)begin_message(&request->message);
+    put_number(&request->message, 1, 86400);
+    put_number(&request->message, 2, id);
+    end(request);
+}
+
+static void make_range_stream(struct load_request *request)
+{
+    begin(request, "/etcdserverpb.KV/RangeStream", 0);
+    put_key(&request->message, 2, ops.options->keys);
+    request->is_stream = true;
     end(request);
 }
 
 bool load_next_request(struct load_request *request)
 {
     uint64_t key = next_random() % ops.options->keys;
+    sr_buf_clear(&request->message);
     switch (ops.options->op) {
     case LOAD_FILL:
         if (ops.filled == ops.options->keys) {
@@ -137,8 +197,17 @@ bool load_next_request(struct load_request *request)
         }
         return true;
     case LOAD_WATCH:
-        make_watch(request, ops.watched++ % ops.options->keys);
+        make_stream(request, "/etcdserverpb.Watch/Watch", append_watcher);
         return true;
+    case LOAD_RENEW:
+        make_stream(request, "/etcdserverpb.Lease/LeaseKeepAlive", load_append_renewal);
+        return true;
+    case LOAD_GRANT:
+        make_grant(request, ++ops.filled);
+        return ops.filled <= ops.options->keys;
+    case LOAD_RANGE_STREAM:
+        make_range_stream(request);
+        return ops.filled++ == 0;
     }
     return false;
 }

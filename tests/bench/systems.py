@@ -97,12 +97,14 @@ class Cluster:
              "--command-timeout", "3s", *arguments],
             text=True, capture_output=True, env=environment, timeout=timeout, check=False)
 
-    def load(self, *arguments, endpoints=None):
-        return subprocess.run(
-            [str(LOAD), "--endpoints", ",".join(endpoints or self.endpoints),
-             "--cacert", str(self.ca), "--cert", str(self.certificate), "--key", str(self.key),
-             *(str(argument) for argument in arguments)],
-            text=True, capture_output=True, check=False)
+    def load_command(self, *arguments, endpoints=None):
+        return [str(LOAD), "--endpoints", ",".join(endpoints or self.endpoints),
+                "--cacert", str(self.ca), "--cert", str(self.certificate), "--key", str(self.key),
+                *(str(argument) for argument in arguments)]
+
+    def load(self, *arguments, endpoints=None, env=None):
+        return subprocess.run(self.load_command(*arguments, endpoints=endpoints), env=env,
+                              text=True, capture_output=True, check=False)
 
     def wait_until_serving(self, endpoint, within_s=300, has_keys=True):
         """Until a linearizable read through @endpoint succeeds. (etcdctl would wait for a second

@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The command line of strongroom-load.
+ */
+#include <getopt.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tests/bench/load.h"
+
+static enum load_op parse_op(const char *name)
+{
+    static const char *const names[] = {"put",   "get",   "sget",  "mix",   "fill",
+                                        "watch", "grant", "renew", "stream"};
+    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(name, names[i]) == 0) {
+            return (enum load_op)i;
+        }
+    }
+    load_die("--op is none of those in --help", name);
+}
+
+static void print_help(void)
+{
+    puts(
+        "usage: strongroom-load --endpoints H:P[,H:P] --cacert F --cert F --key F\n"
+        "  --op put|get|sget|mix|fill   what to do (sget: serializable get; mix: 90 % gets)\n"
+        "  --op watch                   watch keys, and print \"watching\" then. Calls are "
+        "events,\n"
+        "                               each timed from its put. SIGTERM ends it early\n"
+        "  --op grant|renew             grant --keys leases; renew them, a stream for each client\n"
+        "  --op stream                  read all keys once by RangeStream. Calls are keys\n"
+        "  --per-call N                 watchers of a client, or its renewals on their way\n"
+        "  --first-key N                where the key space begins\n"
+        "  --clients N                  calls open at a time\n"
+        "  --connections N              default: the smaller of clients and 16\n"
+        "  --keys N --value-bytes N     key space and size of values\n"
+        "  --seconds S                  how long (fill: until every key is written)\n"
+        "  --rate N                     begin N calls a second; a call counts from when it was\n"
+        "                               due. Default: the next call after the last answer\n"
+        "  --survive                    connect to the next endpoint when a server dies, and tell\n"
+        "                               how long nothing worked\n"
+        "  --seed N\n"
+        "STRONGROOM_TOKEN in the environment is sent as the token.");
+    exit(0);
+}
+
+void load_parse(int argc, char **argv, struct load_options *options)
+{
+    static const struct option names[] = {
+        {"endpoints", 1, NULL, 'e'},   {"cacert", 1, NULL, 'a'},   {"cert", 1, NULL, 'c'},
+        {"key", 1, NULL, 'k'},         {"op", 1, NULL, 'o'},       {"clients", 1, NULL, 'n'},
+        {"connections", 1, NULL, 'm'}, {"keys", 1, NULL, 'K'},     {"value-bytes", 1, NULL, 'v'},
+        {"seconds", 1, NULL, 's'},     {"seed", 1, NULL, 'S'},     {"survive", 0, NULL, 'u'},
+        {"rate", 1, NULL, 'r'},        {"per-call", 1, NULL, 'p'}, {"first-key", 1, NULL, 'f'},
+        {"help", 0, NULL, 'h'},        {NULL, 0, NULL, 0}};
+    options->token = getenv("STRONGROOM_TOKEN");
+    int option = 0;
+    while ((option = getopt_long(argc, argv, "", names, NULL)) != -1) {
+        switch (option) {
+        case 'e':
+            options->endpoints = optarg;
+            break;
+        case 'a':
+            options->ca = optarg;
+            break;
+        case 'c':
+            options->certificate = optarg;
+            break;
+        case 'k':
+            options->key = optarg;
+            break;
+        case 'o':
+            options->op = parse_op(optarg);
+            break;
+        case 'n':
+            options->clients = (unsigned)strtoul(optarg, NULL, 10);
+            break;
+        case 'm':
+            options->connections = (unsigned)strtoul(optarg, NULL, 10);
+            break;
+        case 'K':
+            options->keys = strtoull(optarg, NULL, 10);
+            break;
+        case 'f':
+            options->first_key = strtoull(optarg, NULL, 10);
+            break;
+        case 'p':
+            options->per_call = (unsigned)strtoul(optarg, NULL, 10);
+            break;
+        case 'v':
+            options->value_bytes = (unsigned)strtoul(optarg, NULL, 10);
+            break;
+        case 's':
+            options->seconds = strtod(optarg, NULL);
+            break;
+        case 'r':
+            options->rate = strtod(optarg, NULL);
+            break;
+        case 'S':
+            options->seed = strtoull(optarg, NULL, 10);
+            break;
+        case 'u':
+            options->survive = true;
+            break;
+        case 'h':
+            print_help();
+            break;
+        default:
+            exit(2);
+        }
+    }
+    if (options->endpoints == NULL || options->ca == NULL || options->certificate == NULL ||
+        options->key == NULL || options->clients == 0 || options->keys == 0) {
+        load_die("usage", "--endpoints, --cacert, --cert and --key are required; see --help");
+    }
+    if (options->rate < 0 ||
+        (options->rate > 0 && (options->survive || options->op == LOAD_FILL))) {
+        load_die("--rate", "above 0, and not with --survive or --op fill");
+    }
+    if (options->connections == 0) {
+        options->connections = options->clients < 16 ? options->clients : 16;
+    }
+    if (options->connections > LOAD_CONNECTIONS_MAX || options->connections > options->clients) {
+        load_die("--connections", "at most 1024, and at most one a client");
+    }
+}
