@@ -11,194 +11,18 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/tree.h"
 #include "client/cli/commands.h"
-#include "client/cli/options.h"
+#include "client/cli/restore_internal.h"
 #include "client/cli/restore_print.h"
 #include "client/cli/source.h"
 #include "node/datadir/from_backup.h"
 #include "node/datadir/place.h"
 #include "storage/backup/rfc3339.h"
-
-enum { OPTION_AT = SOURCE_OPTION_END, OPTION_BUMP, OPTION_KNOWN, OPTION_SALVAGE, OPTION_PARALLEL };
-
-/* How many damaged archives --salvage leaves out. If there are more, something else is wrong. */
-#define WITHOUT_MAX 64
-/* How many objects are fetched at a time. Most are small, and take time only to wait for. */
-#define PARALLEL     8
-#define PARALLEL_MAX 32
-
-struct restore {
-    struct source source;
-    struct sr_plan_wish wish;
-    const char *config_path;
-    const char *key_path;
-    const char *to;
-    const char *fetch_dir; /* --work */
-    bool dry_run;
-    int64_t bump;
-    struct sr_config *config;
-    struct sr_recovery_private *key;
-    struct sr_target *targets[PARALLEL_MAX]; /* the same one, opened several times */
-    int64_t parallel;                        /* how often */
-    struct sr_plan *plan;
-    struct sr_place place; /* of data_dir */
-    char *data_dir;        /* the configuration's own, put back before that is freed */
-    int lock_fd;
-    struct sr_plan_without without[WITHOUT_MAX]; /* damaged archives that are left out */
-    bool again;                                  /* one more is damaged: make another plan */
-    struct sr_err err;
-};
-
-static void print_help(void)
-{
-    puts("usage: strongroom restore --from URL --recovery-key FILE --config FILE [OPTION]...\n"
-         "\n"
-         "Makes the first member of a new cluster out of the snapshots and changes that an old\n"
-         "one has shipped. Other members join it later. The new cluster has another id, so that\n"
-         "no old member can come back to it. If this is interrupted, run the same command again:\n"
-         "it goes on with what it has fetched.\n");
-    fputs(source_help, stdout);
-    puts("  --recovery-key FILE      the private half of a recovery key of the old cluster\n"
-         "  --config FILE            the configuration of the new node. Its data_dir is made\n"
-         "  --to DIR                 make DIR instead of its data_dir\n"
-         "  --at REVISION|TIME       restore the state as it was then. An example of a time is\n"
-         "                           2026-11-23T04:05:06Z\n"
-         "  --known REVISION         refuse if the backups end before this revision, which is\n"
-         "                           known to have been shipped\n"
-         "  --dry-run                only print what would be restored\n"
-         "  --bump N                 new revisions begin N later (default 1000000000), so that\n"
-         "                           none has the number of a lost one. Watchers and caches are\n"
-         "                           told that everything before is compacted. 0: neither\n"
-         "  --salvage                leave out what is damaged, and restore the rest\n"
-         "  --work DIR               keep fetched archives in DIR (default: DATA_DIR.restoring)\n"
-         "  --parallel N             fetch N objects at a time, 1 to 32 (default 8). Each\n"
-         "                           connection asks for credentials: say 1 if a person types\n"
-         "                           them\n"
-         "  -h, --help");
-}
-
-static void print_line(const char *text)
-{
-    fprintf(stderr, "strongroom restore: %s\n", text);
-}
-
-/* ---- The command line ---- */
-
-static int report_misuse(const char *option, const char *value, const char *what)
-{
-    fprintf(stderr, "strongroom restore: --%s %s: %s\n", option, value, what);
-    return EXIT_USAGE;
-}
-
-/* A whole number from 0 to @max, and nothing else. */
-static bool take_number(const char *value, int64_t max, int64_t *ret)
-{
-    char *end = NULL;
-    errno = 0;
-    long long number = strtoll(value, &end, 10);
-    if (errno != 0 || *value < '0' || *value > '9' || *end != '\0' || number > max) {
-        return false;
-    }
-    *ret = number;
-    return true;
-}
-
-static int take_at(struct restore *restore, const char *value)
-{
-    int64_t revision = 0;
-    restore->wish.revision = 0;
-    restore->wish.time_ms = 0;
-    if (take_number(value, INT64_MAX, &revision) && revision > 0) {
-        restore->wish.revision = revision;
-        return EXIT_DONE;
-    }
-    return sr_rfc3339_parse(value, &restore->wish.time_ms) && restore->wish.time_ms > 0
-               ? EXIT_DONE
-               : report_misuse("at", value,
-                               "this must be a revision, or a time such as 2026-11-23T04:05:06Z");
-}
-
-static int take_own(struct restore *restore, int option, const char *value)
-{
-    switch (option) {
-    case OPTION_AT:
-        return take_at(restore, value);
-    case OPTION_BUMP:
-        return take_number(value, INT64_MAX / 4, &restore->bump)
-                   ? EXIT_DONE
-                   : report_misuse("bump", value, "this must be a whole number");
-    case OPTION_KNOWN:
-        return take_number(value, INT64_MAX, &restore->wish.revision_min)
-                   ? EXIT_DONE
-                   : report_misuse("known", value, "this must be a revision");
-    case OPTION_PARALLEL:
-        return take_number(value, PARALLEL_MAX, &restore->parallel) && restore->parallel > 0
-                   ? EXIT_DONE
-                   : report_misuse("parallel", value, "this must be a number from 1 to 32");
-    case OPTION_SALVAGE:
-        restore->wish.salvage = true;
-        return EXIT_DONE;
-    case 'c':
-        restore->config_path = value;
-        return EXIT_DONE;
-    case 'k':
-        restore->key_path = value;
-        return EXIT_DONE;
-    case 't':
-        restore->to = value;
-        return EXIT_DONE;
-    case 'w':
-        restore->fetch_dir = value;
-        return EXIT_DONE;
-    case 'n':
-        restore->dry_run = true;
-        return EXIT_DONE;
-    default:
-        return EXIT_USAGE;
-    }
-}
-
-static int check_usage(const struct restore *restore, bool more)
-{
-    if (more || (restore->source.flags.url == NULL && restore->source.target == NULL) ||
-        (!restore->dry_run && (restore->config_path == NULL || restore->key_path == NULL))) {
-        print_line("--from URL, --recovery-key FILE and --config FILE are needed; --help has more");
-        return EXIT_USAGE;
-    }
-    return EXIT_DONE;
-}
-
-static int parse_options(int argc, char **argv, struct restore *restore)
-{
-    static const struct option options[] = {SOURCE_OPTIONS,
-                                            {"recovery-key", required_argument, NULL, 'k'},
-                                            {"config", required_argument, NULL, 'c'},
-                                            {"to", required_argument, NULL, 't'},
-                                            {"at", required_argument, NULL, OPTION_AT},
-                                            {"known", required_argument, NULL, OPTION_KNOWN},
-                                            {"dry-run", no_argument, NULL, 'n'},
-                                            {"bump", required_argument, NULL, OPTION_BUMP},
-                                            {"salvage", no_argument, NULL, OPTION_SALVAGE},
-                                            {"work", required_argument, NULL, 'w'},
-                                            {"parallel", required_argument, NULL, OPTION_PARALLEL},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        int taken = source_take(&restore->source, option, optarg);
-        if (taken < 0 || (taken == 0 && take_own(restore, option, optarg) != EXIT_DONE)) {
-            return EXIT_USAGE;
-        }
-    }
-    return check_usage(restore, optind < argc);
-}
 
 /* ---- The plan: nothing is made before it is good ---- */
 
@@ -239,7 +63,7 @@ static struct sr_targets targets_of(struct restore *restore)
 static void suggest_salvage(const struct restore *restore)
 {
     if (!restore->wish.salvage) {
-        print_line("if there is nothing better, --salvage restores what is not damaged");
+        restore_complain("if there is nothing better, --salvage restores what is not damaged");
     }
 }
 
@@ -368,7 +192,7 @@ static void take_failure(struct restore *restore, const struct sr_manifest *fail
     if (!restore->wish.salvage || restore->wish.without_count == WITHOUT_MAX) {
         return;
     }
-    print_line(restore->err.text);
+    restore_complain(restore->err.text);
     restore->without[restore->wish.without_count++] = (struct sr_plan_without){
         .kind = (enum sr_archive_kind)failed->said->kind, .sequence = failed->said->sequence};
     restore->wish.without = restore->without;
@@ -447,12 +271,12 @@ int command_restore(int argc, char **argv)
                                .bump = SR_RESTORE_BUMP,
                                .parallel = PARALLEL,
                                .lock_fd = -1};
-    int code = parse_options(argc, argv, &restore);
+    int code = restore_parse_options(argc, argv, &restore);
     if (code != EXIT_DONE) {
         return code;
     }
     if (restore_cluster(&restore) != SR_OK) {
-        print_line(restore.err.text);
+        restore_complain(restore.err.text);
         code = EXIT_FAILED;
     }
     if (restore.lock_fd >= 0) {

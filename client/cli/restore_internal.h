@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One run of strongroom restore. restore_options.c fills in what is wanted, and restore.c does it.
+ */
+#ifndef SR_CLIENT_CLI_RESTORE_INTERNAL_H
+#define SR_CLIENT_CLI_RESTORE_INTERNAL_H
+
+#include "client/cli/source.h"
+#include "node/datadir/from_backup.h"
+#include "node/datadir/place.h"
+
+/* How many damaged archives --salvage leaves out. If there are more, something else is wrong. */
+#define WITHOUT_MAX 64
+/* How many objects are fetched at a time. Most are small, and take time only to wait for. */
+#define PARALLEL     8
+#define PARALLEL_MAX 32
+
+struct restore {
+    struct source source;
+    struct sr_plan_wish wish;
+    const char *config_path;
+    const char *key_path;
+    const char *to;
+    const char *fetch_dir; /* --work */
+    bool dry_run;
+    int64_t bump;
+    struct sr_config *config;
+    struct sr_recovery_private *key;
+    struct sr_target *targets[PARALLEL_MAX]; /* the same one, opened several times */
+    int64_t parallel;                        /* how often */
+    struct sr_plan *plan;
+    struct sr_place place; /* of data_dir */
+    char *data_dir;        /* the configuration's own, put back before that is freed */
+    int lock_fd;
+    struct sr_plan_without without[WITHOUT_MAX]; /* damaged archives that are left out */
+    bool again;                                  /* one more is damaged: make another plan */
+    struct sr_err err;
+};
+
+/* ---- restore_options.c ---- */
+
+/* Print @text to standard error, behind the name of the command. */
+void restore_complain(const char *text);
+/* Fill @restore from the command line. EXIT_DONE, or an exit code after it has said what is wrong.
+ */
+int restore_parse_options(int argc, char **argv, struct restore *restore);
+
+#endif
