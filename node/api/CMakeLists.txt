@@ -40,6 +40,7 @@ strongroom_library(sr_api
         status.c
         streams.c
         table.c
+        turn.c
         users_tick.c
         v1_member_status.c
         v1_members.c

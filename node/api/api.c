@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Calls, mail and ticks of a client loop arrive here. A table says which function serves the path
- * of a call, and on which nodes and for which clients. Answers in the mail find their calls by
- * sequence.
+ * The calls of a client loop arrive here. A table says which function serves the path of a call,
+ * and on which nodes and for which clients. Mail and ticks go to turn.c.
  */
 #include <stdio.h>
 #include <string.h>
 
-#include "base/log.h"
 #include "base/secret.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
@@ -21,7 +19,6 @@
 #include "proto/strongroom.pb-c.h"
 #include "proto/watch.pb-c.h"
 #include "storage/keys/seal.h"
-#include "storage/state/cluster.h"
 
 /* The busiest come first, since find_method searches from the beginning. */
 static const struct service_method methods[] = {
@@ -314,77 +311,6 @@ static bool on_page(void *arg, struct sr_rpc_page *page)
     return service->context->page != NULL && service->context->page(service->context->arg, page);
 }
 
-/* ---- Mail and ticks ---- */
-
-static void take_answer(struct sr_service *service, struct sr_answer *answer)
-{
-    struct service_pending *pending = service_pending_find(service, answer->sequence);
-    if (pending == NULL) {
-        return; /* the call has ended: its client is gone, or its time was up */
-    }
-    if (pending->is_answered) {
-        return; /* a member that leads and lies can commit a command with any sequence */
-    }
-    if (answer->is_local != (pending->kind == SERVICE_HASH)) {
-        return; /* likewise: it must not say that a password is right */
-    }
-    pending->is_answered = true;
-    if (pending->then != NULL) {
-        service_pending_go_on(service, pending, answer);
-    } else if (pending->kind == SERVICE_WRITE) {
-        service_write_answered(service, pending, answer);
-    } else if (pending->kind == SERVICE_CHANGE) {
-        service_change_answered(service, pending, answer);
-    } else if (pending->kind == SERVICE_PROBE) {
-        service_address_answered(service, pending, answer);
-    } else {
-        service_read_answered(service, pending, answer);
-    }
-}
-
-static void on_mail(void *arg, struct sr_mail *list)
-{
-    struct sr_service *service = arg;
-    while (list != NULL) {
-        struct sr_mail *mail = list;
-        list = list->next;
-        if (mail == &service->go_on) {
-            service->go_on_posted = false;
-            continue;
-        }
-        if (service_watches_mail(service, mail)) {
-            continue;
-        }
-        struct sr_answer *answer = sr_container(mail, struct sr_answer, mail);
-        take_answer(service, answer);
-        sr_answer_free(answer);
-    }
-    service_errands_turn(service);
-    service_read_turn(service);
-    service_watches_turn(service);
-}
-
-static void on_tick(void *arg, uint64_t now_ns)
-{
-    struct sr_service *service = arg;
-    if (service_store_failed(service)) {
-        service_pending_fail_all(service, SR_API_STORE_FAILED);
-        service_streams_fail_all(service, SR_API_STORE_FAILED);
-        service_streams_tick(service, now_ns);
-        return;
-    }
-    service_roster_tick(service);
-    service_moves_check(service);
-    service_changes_check(service, now_ns);
-    service_pending_expire(service, now_ns);
-    service_streams_tick(service, now_ns);
-    service_jobs_reap(service, false);
-    service_users_tick(service, now_ns);
-    service->lacks_room = false;
-    service_read_turn(service);
-    service_watches_turn(service);
-}
-
 /* ---- Life ---- */
 
 struct sr_service *sr_service_new(const struct sr_service_context *context, uint64_t origin,
@@ -437,8 +363,8 @@ struct sr_rpc_handler sr_service_handler(struct sr_service *service)
                                    .on_drain = on_drain,
                                    .on_cancel = on_cancel,
                                    .on_page = on_page,
-                                   .on_mail = on_mail,
+                                   .on_mail = service_on_mail,
                                    .on_kick = on_kick,
-                                   .on_tick = on_tick,
+                                   .on_tick = service_on_tick,
                                    .arg = service};
 }

@@ -338,4 +338,10 @@ bool service_is_quarantined(const struct sr_service *service);
 /* Whether the store has failed for good. Logs the reason, once. */
 bool service_store_failed(struct sr_service *service);
 
+/* turn.c */
+/* Take the mail in @list, and go on with the calls that waited for it. @arg: the service. */
+void service_on_mail(void *arg, struct sr_mail *list);
+/* Do what is due at @now_ns. @arg: the service. */
+void service_on_tick(void *arg, uint64_t now_ns);
+
 #endif
