@@ -1,17 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides whether a backup is due, and whether this member makes it. backup.c makes it, and
- * job_run.c handles success and failure.
+ * Decides whether this member makes a backup that is due (job_due.c), claims it, and renews the
+ * claim. backup.c makes it, and job_run.c handles success and failure.
  */
 #include "node/backup/job.h"
 
 #include <inttypes.h>
-#include <string.h>
 
-#include "base/check.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
-#include "proto/level.h"
 #include "storage/keys/seal.h"
 
 /* ---- The target ---- */
@@ -37,122 +34,12 @@ void sr_backup_job_close(struct sr_backup_job *job)
     job->target = NULL;
 }
 
-/* ---- Is anything due? ---- */
-
-static uint64_t now_ns(const struct sr_backup_job *job)
-{
-    return job->context->env.monotonic_ns(job->context->env.arg);
-}
+/* ---- Whose is it? ---- */
 
 static uint64_t timeout_ns(const struct sr_backup_job *job)
 {
     return job->context->config->claim_timeout_ms * UINT64_C(1000000);
 }
-
-bool job_since(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
-               int64_t *ret_since)
-{
-    const char *name = job->config->name;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
-    if (newest == NULL) {
-        return false;
-    }
-    bool goes_on = chain != NULL && chain->last_sequence > 0 &&
-                   !(atomic_load(&job->compacted) && newest->revision > chain->until_revision);
-    *ret_since = goes_on ? chain->until_revision : newest->revision;
-    return true;
-}
-
-/* Whether @newest has been known here for a whole interval of the schedule, although its time is in
- * the future. Then a clock was or is wrong. A backup is due, or there would be none until that
- * time. */
-static bool is_due_by_patience(struct sr_backup_job *job, const Strongroom__OffsiteEntry *newest,
-                               uint64_t wall_ms)
-{
-    const struct sr_schedule *schedule = &job->context->schedule;
-    uint64_t apart_ms = sr_schedule_next(schedule, wall_ms) - sr_schedule_last(schedule, wall_ms);
-    if (newest->sequence != job->seen_sequence) {
-        job->seen_sequence = newest->sequence;
-        job->seen_ns = now_ns(job);
-    }
-    return newest->begun_ms > wall_ms && now_ns(job) - job->seen_ns >= apart_ms * UINT64_C(1000000);
-}
-
-static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__OffsiteChain *chain)
-{
-    return chain->keys.len == SR_KEY_ID_BYTES &&
-           memcmp(chain->keys.data, job->context->keys, SR_KEY_ID_BYTES) == 0;
-}
-
-/* Whether the recovery keys have changed since @newest, or since the incremental backups after it.
- * People who only have the new keys could not restore those. Each member checks this once after its
- * start, and when another begins to use the new keys. So members whose configurations always differ
- * do not make full backups in turns. */
-static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
-                             const Strongroom__OffsiteEntry *newest)
-{
-    const struct sr_backup_context *context = job->context;
-    const char *name = job->config->name;
-    const Strongroom__OffsiteChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
-    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
-    if (!job->saw_keys && context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
-        job->saw_keys = true;
-        job->other_keys = has_our_keys(job, full) ? 0 : newest->sequence;
-    }
-    return newest->sequence <= job->other_keys ||
-           (changes != NULL && changes->keys_since > newest->revision &&
-            has_our_keys(job, changes));
-}
-
-/* Whether the newest full backup is missing, or incremental ones after it. In both cases those that
- * follow need a newer full one. */
-static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
-                           const Strongroom__OffsiteEntry *newest)
-{
-    const Strongroom__OffsiteChain *changes =
-        sr_backup_chain(record, job->config->name, SR_ARCHIVE_CHANGES);
-    return newest->missing_ms != 0 ||
-           (changes != NULL && changes->since_revision > newest->revision);
-}
-
-static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
-{
-    const struct sr_backup_context *context = job->context;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, job->config->name, false);
-    uint64_t wall_ms = context->env.wall_ms(context->env.arg);
-    bool patient = newest != NULL && is_due_by_patience(job, newest, wall_ms);
-    return atomic_load(&job->wanted) || patient ||
-           (newest != NULL &&
-            (newest->revision <= atomic_load(&job->needed_beyond) ||
-             is_newest_lost(job, record, newest) ||
-             !sr_backup_can_open(record, newest) || /* a new one is signed with the current key, and
-                                                     * names the others */
-             are_keys_changed(job, record, newest))) ||
-           sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->begun_ms, wall_ms);
-}
-
-static bool are_changes_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
-{
-    int64_t since = 0;
-    uint64_t every_ns = job->context->config->changes_every_ms * UINT64_C(1000000);
-    return job_since(job, record, &since) && sr_store_revision(job->context->store) > since &&
-           (job->last_look_ns == 0 || now_ns(job) - job->last_look_ns >= every_ns);
-}
-
-static bool is_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
-{
-    bool due =
-        job->kind == SR_ARCHIVE_FULL ? is_full_due(job, record) : are_changes_due(job, record);
-    if (!due) {
-        job->due_since_ns = 0;
-    } else if (job->due_since_ns == 0) {
-        job->due_since_ns = now_ns(job);
-    }
-    return due;
-}
-
-/* ---- Whose is it? ---- */
 
 static bool holds(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim)
 {
@@ -169,9 +56,9 @@ static bool may_claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim 
     bool patient = rank == SR_RANK_LEADER && !atomic_load(&job->wanted);
     uint64_t patience_ns = patient ? timeout_ns(job) / 2 : 0;
     bool abandoned =
-        sr_backup_watch_look(&job->watch, claim, now_ns(job), timeout_ns(job) + patience_ns);
+        sr_backup_watch_look(&job->watch, claim, job_now_ns(job), timeout_ns(job) + patience_ns);
     if (claim == NULL) {
-        return job->due_since_ns != 0 && now_ns(job) - job->due_since_ns >= patience_ns;
+        return job->due_since_ns != 0 && job_now_ns(job) - job->due_since_ns >= patience_ns;
     }
     return abandoned || claim->member_id == context->member_id ||
            !context->env.is_member(context->env.arg, claim->member_id);
@@ -286,13 +173,13 @@ static void look_at_record(struct sr_backup_job *job, const Strongroom__OffsiteR
     const Strongroom__OffsiteClaim *found = sr_backup_claim(record, job->config->name, job->kind);
     enum sr_backup_rank rank = context->env.rank(context->env.arg);
     bool ours = holds(job, found);
-    bool due = is_due(job, record);
+    bool due = job_is_due(job, record);
     bool may = !ours && may_claim(job, found, rank);
     if (rank == SR_RANK_NONE) {
         return;
     }
     job_look_after(job, record);
-    if (!due || now_ns(job) < job->not_before_ns) {
+    if (!due || job_now_ns(job) < job->not_before_ns) {
         return;
     }
     if (ours || (may && claim(job, found))) {
@@ -322,9 +209,9 @@ static bool gets_on(struct sr_backup_job *job, bool idle)
     }
     if (job->moved_ns == 0 || bytes != job->moved_bytes) {
         job->moved_bytes = bytes;
-        job->moved_ns = now_ns(job);
+        job->moved_ns = job_now_ns(job);
     }
-    return now_ns(job) - job->moved_ns < SR_BACKUP_JOB_STALL_MS * UINT64_C(1000000);
+    return job_now_ns(job) - job->moved_ns < SR_BACKUP_JOB_STALL_MS * UINT64_C(1000000);
 }
 
 static void leave_to_others(struct sr_backup_job *job)

@@ -2,11 +2,14 @@
  *
  * What the source files of a backup job share.
  *
- *   job.c       decides whether a backup is due, and who makes it
- *   settle.c    decides where the first backup of a chain goes
- *   job_run.c   makes the backup and enters it into the catalogue
- *   presence.c  checks that backups still exist
- *   prune.c     removes old backups
+ *   job_due.c       decides whether a backup is due
+ *   job.c           decides who makes it
+ *   settle.c        decides where the first backup of a chain goes
+ *   job_run.c       makes the backup
+ *   job_complete.c  enters it into the catalogue
+ *   presence.c      checks that backups still exist
+ *   prune.c         decides which old backups go
+ *   prune_remove.c  removes them from the target
  */
 #ifndef SR_NODE_BACKUP_JOB_INTERNAL_H
 #define SR_NODE_BACKUP_JOB_INTERNAL_H
@@ -45,5 +48,12 @@ void job_fail(struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
 /* Make the backup that is due with @claim, which is ours. Then end the claim or keep it. */
 void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
              const Strongroom__OffsiteClaim *claim);
+
+/* ---- job_due.c ---- */
+
+/* The monotonic time of the job's env. */
+uint64_t job_now_ns(const struct sr_backup_job *job);
+/* Whether a backup of this job is due, by @record. */
+bool job_is_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record);
 
 #endif
