@@ -56,4 +56,26 @@ uint64_t job_now_ns(const struct sr_backup_job *job);
 /* Whether a backup of this job is due, by @record. */
 bool job_is_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record);
 
+/* ---- job_complete.c ---- */
+
+#define JOB_PAUSE_MS 100
+
+/* What the catalogue on this node says about a backup. */
+enum job_fate {
+    JOB_NOT_ENTERED, /* no backup with its sequence or a later one was completed */
+    JOB_ENTERED,     /* the backup is in it */
+    JOB_PASSED /* later backups are in it, and do not show whether this one was completed before */
+};
+
+/* Sleep for JOB_PAUSE_MS. */
+void job_pause(void);
+/* Whether the node stops. */
+bool job_is_stopping(const struct sr_backup_job *job);
+/* Look for @backup in the catalogue on this node. */
+enum job_fate job_fate_of(const struct sr_backup_job *job, const struct sr_backup *backup);
+/* Enter the backup into the catalogue. SR_REFUSED: it cannot get in any more; job_fate_of says
+ * whether it was in. SR_CLOSED: the node stops, and the outcome is not known. */
+int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
+                 bool go_on, struct sr_err *err);
+
 #endif

@@ -7,19 +7,14 @@
  */
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
-#include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
-#include "proto/level.h"
 
 /* Unfinished uploads that are older than this belong to nobody any more. */
 #define CLEAN_AGE_MS UINT64_C(86400000)
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000
-#define PAUSE_MS      100
 
 static enum sr_backup_job_reason reason_of(int status)
 {
@@ -41,16 +36,6 @@ static enum sr_backup_job_reason reason_of(int status)
     default:
         return SR_BACKUP_TARGET;
     }
-}
-
-static void pause_a_little(void)
-{
-    (void)sr_clock_sleep(PAUSE_MS, NULL);
-}
-
-static bool is_stopping(const struct sr_backup_job *job)
-{
-    return atomic_load(&job->context->stopping);
 }
 
 /* ---- Failing ---- */
@@ -111,104 +96,6 @@ void job_fail(struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
     give_back(job, claim->number, err->text);
 }
 
-/* ---- Into the catalogue ---- */
-
-/* What the catalogue on this node says about a backup. */
-enum fate {
-    NOT_IN_IT, /* no backup with its sequence or a later one was completed */
-    IN_IT,     /* the backup is in it */
-    PASSED     /* later backups are in it, and do not show whether this one was completed before */
-};
-
-static bool is_hash(const struct sr_backup *backup, const ProtobufCBinaryData *hash)
-{
-    return hash->len == SR_MANIFEST_HASH_BYTES &&
-           memcmp(hash->data, backup->manifest_sha256, SR_MANIFEST_HASH_BYTES) == 0;
-}
-
-static enum fate fate_in(const struct sr_backup_job *job, const struct sr_backup *backup,
-                         const Strongroom__OffsiteRecord *record)
-{
-    const char *name = job->config->name;
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, job->kind);
-    const Strongroom__OffsiteEntry *entry = sr_backup_entry(record, name, backup->sequence);
-    if (job->kind == SR_ARCHIVE_FULL && entry != NULL && is_hash(backup, &entry->manifest_sha256)) {
-        return IN_IT;
-    }
-    if (chain == NULL || chain->last_sequence < backup->sequence) {
-        return NOT_IN_IT;
-    }
-    return chain->last_sequence == backup->sequence && is_hash(backup, &chain->last_manifest_sha256)
-               ? IN_IT
-               : PASSED;
-}
-
-static enum fate fate_of(const struct sr_backup_job *job, const struct sr_backup *backup)
-{
-    struct sr_err err = {0};
-    Strongroom__OffsiteRecord *record = NULL;
-    if (sr_store_backups(job->context->store, &record, &err) != SR_OK) {
-        return PASSED;
-    }
-    enum fate fate = fate_in(job, backup, record);
-    strongroom__offsite_record__free_unpacked(record, NULL);
-    return fate;
-}
-
-static bool is_decided(enum sr_api_error error)
-{
-    return error == SR_API_OFFSITE_LOST || error == SR_API_OFFSITE_FULL ||
-           error == SR_API_OFFSITE_INVALID || error == SR_API_OFFSITE_UNKNOWN ||
-           error == SR_API_OFFSITE_LEVEL;
-}
-
-static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
-{
-    return (ProtobufCBinaryData){.data = data, .len = size};
-}
-
-/* Enter the backup into the catalogue. SR_REFUSED: it cannot get in any more; fate_of says whether
- * it was in. SR_CLOSED: the node stops, and the outcome is not known. */
-static int complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
-                    bool go_on, struct sr_err *err)
-{
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteComplete done = STRONGROOM__OFFSITE_COMPLETE__INIT;
-    uint8_t keys[SR_KEY_ID_BYTES];
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE;
-    change.complete = &done;
-    done.number = number;
-    done.archive_id = bytes_of(backup->info.header.id, SR_ARCHIVE_ID_BYTES);
-    done.manifest_sha256 = bytes_of(backup->manifest_sha256, SR_MANIFEST_HASH_BYTES);
-    done.until_revision = backup->info.header.revision;
-    done.index = backup->info.header.index;
-    done.size = backup->info.bytes;
-    done.ended_ms = backup->ended_ms;
-    done.newest_change_ms = backup->newest_change_ms;
-    done.locked_until_ms = backup->locked_until_ms;
-    done.state_hash = bytes_of(backup->info.state_hash, sizeof(backup->info.state_hash));
-    done.go_on = go_on;
-    if (job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
-        done.since_revision = backup->info.header.since;
-        memcpy(keys, job->context->keys, sizeof(keys));
-        done.keys = bytes_of(keys, sizeof(keys));
-    }
-    done.dates_entry = job->kind == SR_ARCHIVE_FULL && job_acts_at(job, SR_FEATURE_LEVEL_LEASES);
-    for (;;) {
-        enum sr_api_error error = job_propose(job, &change);
-        if (error == SR_API_NONE || fate_of(job, backup) == IN_IT) {
-            return SR_OK;
-        }
-        if (is_decided(error)) {
-            return sr_err_set(err, SR_REFUSED, "%s", sr_api_error_text(error));
-        }
-        if (error == SR_API_STOPPED || is_stopping(job)) {
-            return sr_err_set(err, SR_CLOSED, "the node stops");
-        }
-        pause_a_little();
-    }
-}
-
 /* ---- Before it ---- */
 
 /* Once: check that the target is what the configuration says. */
@@ -227,10 +114,10 @@ static int probe(struct sr_backup_job *job, struct sr_err *err)
 static void await_flush(const struct sr_backup_job *job)
 {
     uint64_t wanted = sr_store_applied_index(job->context->store);
-    for (unsigned waited_ms = 0; waited_ms < FLUSH_WAIT_MS && !is_stopping(job) &&
+    for (unsigned waited_ms = 0; waited_ms < FLUSH_WAIT_MS && !job_is_stopping(job) &&
                                  sr_store_durable_index(job->context->store) < wanted;
-         waited_ms += PAUSE_MS) {
-        pause_a_little();
+         waited_ms += JOB_PAUSE_MS) {
+        job_pause();
     }
 }
 
@@ -282,14 +169,14 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
     struct sr_err err = {0};
     bool go_on =
         job->kind == SR_ARCHIVE_CHANGES && context->env.rank(context->env.arg) == SR_RANK_FOLLOWER;
-    int status = complete(job, backup, number, go_on, &err);
+    int status = job_complete(job, backup, number, go_on, &err);
     if (status == SR_OK) {
         if (!go_on) {
             atomic_store(&job->claim_number, 0);
         }
         note_success(job, backup);
     } else if (status == SR_REFUSED) {
-        if (fate_of(job, backup) == NOT_IN_IT) {
+        if (job_fate_of(job, backup) == JOB_NOT_ENTERED) {
             sr_backup_undo(backup);
         }
         fail_backup(job, backup, number, SR_BACKUP_RECORD, &err);
@@ -310,7 +197,7 @@ static bool is_compacted(const struct sr_backup_job *job, const struct sr_backup
 static void give_up(struct sr_backup_job *job, const struct sr_backup *backup, uint64_t number,
                     int status, const struct sr_err *err)
 {
-    if (is_stopping(job)) {
+    if (job_is_stopping(job)) {
         give_back(job, number, "the member that shipped it stops");
     } else if (atomic_load(&job->lost)) {
         fail_backup(job, backup, number, SR_BACKUP_CLAIM, err);

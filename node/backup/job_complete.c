@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Enters a finished backup into the catalogue. A proposal can succeed without an answer, so the
+ * catalogue on this node has the last word.
+ */
+#include <string.h>
+
+#include "base/clock.h"
+#include "node/backup/job_internal.h"
+#include "proto/level.h"
+
+void job_pause(void)
+{
+    (void)sr_clock_sleep(JOB_PAUSE_MS, NULL);
+}
+
+bool job_is_stopping(const struct sr_backup_job *job)
+{
+    return atomic_load(&job->context->stopping);
+}
+
+static bool is_hash(const struct sr_backup *backup, const ProtobufCBinaryData *hash)
+{
+    return hash->len == SR_MANIFEST_HASH_BYTES &&
+           memcmp(hash->data, backup->manifest_sha256, SR_MANIFEST_HASH_BYTES) == 0;
+}
+
+static enum job_fate fate_in(const struct sr_backup_job *job, const struct sr_backup *backup,
+                             const Strongroom__OffsiteRecord *record)
+{
+    const char *name = job->config->name;
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, job->kind);
+    const Strongroom__OffsiteEntry *entry = sr_backup_entry(record, name, backup->sequence);
+    if (job->kind == SR_ARCHIVE_FULL && entry != NULL && is_hash(backup, &entry->manifest_sha256)) {
+        return JOB_ENTERED;
+    }
+    if (chain == NULL || chain->last_sequence < backup->sequence) {
+        return JOB_NOT_ENTERED;
+    }
+    return chain->last_sequence == backup->sequence && is_hash(backup, &chain->last_manifest_sha256)
+               ? JOB_ENTERED
+               : JOB_PASSED;
+}
+
+enum job_fate job_fate_of(const struct sr_backup_job *job, const struct sr_backup *backup)
+{
+    struct sr_err err = {0};
+    Strongroom__OffsiteRecord *record = NULL;
+    if (sr_store_backups(job->context->store, &record, &err) != SR_OK) {
+        return JOB_PASSED;
+    }
+    enum job_fate fate = fate_in(job, backup, record);
+    strongroom__offsite_record__free_unpacked(record, NULL);
+    return fate;
+}
+
+static bool is_decided(enum sr_api_error error)
+{
+    return error == SR_API_OFFSITE_LOST || error == SR_API_OFFSITE_FULL ||
+           error == SR_API_OFFSITE_INVALID || error == SR_API_OFFSITE_UNKNOWN ||
+           error == SR_API_OFFSITE_LEVEL;
+}
+
+static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
+{
+    return (ProtobufCBinaryData){.data = data, .len = size};
+}
+
+int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
+                 bool go_on, struct sr_err *err)
+{
+    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
+    Strongroom__OffsiteComplete done = STRONGROOM__OFFSITE_COMPLETE__INIT;
+    uint8_t keys[SR_KEY_ID_BYTES];
+    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE;
+    change.complete = &done;
+    done.number = number;
+    done.archive_id = bytes_of(backup->info.header.id, SR_ARCHIVE_ID_BYTES);
+    done.manifest_sha256 = bytes_of(backup->manifest_sha256, SR_MANIFEST_HASH_BYTES);
+    done.until_revision = backup->info.header.revision;
+    done.index = backup->info.header.index;
+    done.size = backup->info.bytes;
+    done.ended_ms = backup->ended_ms;
+    done.newest_change_ms = backup->newest_change_ms;
+    done.locked_until_ms = backup->locked_until_ms;
+    done.state_hash = bytes_of(backup->info.state_hash, sizeof(backup->info.state_hash));
+    done.go_on = go_on;
+    if (job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
+        done.since_revision = backup->info.header.since;
+        memcpy(keys, job->context->keys, sizeof(keys));
+        done.keys = bytes_of(keys, sizeof(keys));
+    }
+    done.dates_entry = job->kind == SR_ARCHIVE_FULL && job_acts_at(job, SR_FEATURE_LEVEL_LEASES);
+    for (;;) {
+        enum sr_api_error error = job_propose(job, &change);
+        if (error == SR_API_NONE || job_fate_of(job, backup) == JOB_ENTERED) {
+            return SR_OK;
+        }
+        if (is_decided(error)) {
+            return sr_err_set(err, SR_REFUSED, "%s", sr_api_error_text(error));
+        }
+        if (error == SR_API_STOPPED || job_is_stopping(job)) {
+            return sr_err_set(err, SR_CLOSED, "the node stops");
+        }
+        job_pause();
+    }
+}
