@@ -19,125 +19,11 @@
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 #include "node/backup/place.h"
+#include "node/backup/prune_internal.h"
 #include "node/backup/retention.h"
 #include "proto/level.h"
 
-#define DAY_MS    UINT64_C(86400000)
-#define BATCH_MAX 512
-
-struct prune {
-    struct sr_backup_job *job;
-    const Strongroom__OffsiteRecord *record;
-    uint64_t place;  /* the cluster id in the names there */
-    uint64_t now_ms; /* see mark_missing() */
-    bool is_refused; /* a lock or a permission stopped us; the rest is younger */
-    struct sr_retained *list;
-    size_t count;
-    /* The incremental backups to remove. */
-    int64_t changes_until;
-    int64_t changes_revision; /* of the last one to remove */
-    uint64_t changes_before;  /* sequence; 0: none */
-    uint64_t changes_objects;
-    uint64_t changes_bytes;
-};
-
-struct batch {
-    const struct prune *prune;
-    struct sr_object_parts archives[BATCH_MAX];
-    size_t count;
-};
-
-/* ---- Removing ---- */
-
-/* Remove an object. Returns whether it is gone. */
-static bool remove_object(struct prune *prune, const char *name)
-{
-    struct sr_err err = {0};
-    int status = sr_target_remove(prune->job->target, name, &err);
-    if (status == SR_OK) {
-        sr_count(&prune->job->metrics.pruned, 1);
-    } else if (status != SR_NOT_FOUND) {
-        sr_log(SR_LOG_WARN, "offsite", "cannot remove, ignoring", "target=%s reason=\"%s\"",
-               prune->job->config->name, err.text);
-        prune->is_refused = true;
-    }
-    return status == SR_OK || status == SR_NOT_FOUND;
-}
-
-/* Whether the backup is ours to remove. It is not if another key signed it, if it was made under
- * another name of the target, or if we may not read it. */
-static bool is_ours(const struct prune *prune, const struct sr_object_parts *parts)
-{
-    const struct sr_backup_job *job = prune->job;
-    enum sr_owner owner = SR_OWNER_OTHERS;
-    struct sr_err ignored = {0};
-    int status =
-        sr_place_whose(job->target, parts, prune->record, job->config->name, &owner, &ignored);
-    return status == SR_OK &&
-           (owner == SR_OWNER_US ||
-            (owner == SR_OWNER_NOBODY && sr_place_sealed_by_us(job->target, parts, prune->record)));
-}
-
-/* Remove one backup with its proof and manifest. The archive stays if its manifest cannot be
- * removed. Otherwise a restore would report it as missing. */
-static void remove_archive(struct prune *prune, const struct sr_object_parts *parts)
-{
-    char name[SR_OBJECT_NAME_BYTES_MAX];
-    if (!is_ours(prune, parts)) {
-        return;
-    }
-    sr_proof_name(parts->cluster_id, parts->sequence, name);
-    if (parts->kind == SR_ARCHIVE_FULL &&
-        sr_place_is_our_proof(prune->job->target, parts, prune->record, prune->job->context) &&
-        !remove_object(prune, name)) {
-        return;
-    }
-    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
-                   SR_OBJECT_MANIFEST, name);
-    if (!remove_object(prune, name)) {
-        return;
-    }
-    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
-                   SR_OBJECT_ARCHIVE, name);
-    (void)remove_object(prune, name);
-}
-
-/* Remove the backups that @each selects, batch by batch. */
-static void remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_target_each_cb each)
-{
-    struct sr_err err = {0};
-    char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    struct batch *batch = sr_zalloc(sizeof(*batch));
-    uint64_t removed = 0;
-    batch->prune = prune;
-    sr_object_prefix(prune->place, kind, prefix);
-    do {
-        uint64_t before = sr_counter_read(&prune->job->metrics.pruned);
-        batch->count = 0;
-        (void)sr_target_list(prune->job->target, prefix, each, batch, &err);
-        for (size_t i = 0; !prune->is_refused && i < batch->count; i++) {
-            remove_archive(prune, &batch->archives[i]);
-        }
-        removed = sr_counter_read(&prune->job->metrics.pruned) - before;
-    } while (batch->count == BATCH_MAX && removed > 0 &&
-             !atomic_load(&prune->job->context->stopping));
-    sr_free(batch);
-}
-
-static bool is_same(const struct sr_object_parts *a, const struct sr_object_parts *b)
-{
-    return a->sequence == b->sequence && a->revision == b->revision;
-}
-
-/* Add a backup to the batch. Its archive and its manifest are listed next to each other, and count
- * once. */
-static int take_backup(struct batch *batch, const struct sr_object_parts *parts)
-{
-    if (batch->count == 0 || !is_same(&batch->archives[batch->count - 1], parts)) {
-        batch->archives[batch->count++] = *parts;
-    }
-    return batch->count == BATCH_MAX ? SR_LIMIT : SR_OK; /* ends the listing */
-}
+#define DAY_MS UINT64_C(86400000)
 
 /* ---- What is there ---- */
 
@@ -250,7 +136,7 @@ static int each_stray(void *arg, const struct sr_target_object *object, struct s
                     parts.sequence > before_chain(prune, SR_ARCHIVE_FULL) &&
                     parts.sequence < chain->last_sequence &&
                     sr_backup_entry(prune->record, target, parts.sequence) == NULL;
-    return is_stray && !is_locked(prune, object) ? take_backup(batch, &parts) : SR_OK;
+    return is_stray && !is_locked(prune, object) ? prune_add_to_batch(batch, &parts) : SR_OK;
 }
 
 /* ---- Changes ---- */
@@ -310,7 +196,8 @@ static int each_old_change(void *arg, const struct sr_target_object *object, str
     if (parts.sequence <= before_chain(batch->prune, SR_ARCHIVE_CHANGES)) {
         return SR_OK;
     }
-    return parts.sequence < batch->prune->changes_before ? take_backup(batch, &parts) : SR_LIMIT;
+    return parts.sequence < batch->prune->changes_before ? prune_add_to_batch(batch, &parts)
+                                                         : SR_LIMIT;
 }
 
 static void find_changes(struct prune *prune)
@@ -375,7 +262,7 @@ static void prune_all(struct prune *prune)
     (void)sr_retention_decide(prune->job->context->config, prune->list, prune->count,
                               prune->now_ms);
     find_changes(prune);
-    remove_listed(prune, SR_ARCHIVE_FULL, each_stray);
+    prune_remove_listed(prune, SR_ARCHIVE_FULL, each_stray);
     if (!announce(prune)) {
         return;
     }
@@ -385,11 +272,11 @@ static void prune_all(struct prune *prune)
                                         .sequence = prune->list[i].sequence,
                                         .revision = prune->list[i].revision};
         if (!prune->list[i].keep && prune->list[i].locked_until_ms <= prune->now_ms) {
-            remove_archive(prune, &parts);
+            prune_remove_backup(prune, &parts);
         }
     }
     if (prune->changes_before > 0) {
-        remove_listed(prune, SR_ARCHIVE_CHANGES, each_old_change);
+        prune_remove_listed(prune, SR_ARCHIVE_CHANGES, each_old_change);
     }
 }
 

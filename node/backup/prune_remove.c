@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Removes from a target the backups that prune.c selects, if they are ours. It lists a batch of
+ * them first, and removes them afterwards.
+ */
+#include "base/alloc.h"
+#include "base/log.h"
+#include "node/backup/place.h"
+#include "node/backup/prune_internal.h"
+
+/* Remove an object. Returns whether it is gone. */
+static bool remove_object(struct prune *prune, const char *name)
+{
+    struct sr_err err = {0};
+    int status = sr_target_remove(prune->job->target, name, &err);
+    if (status == SR_OK) {
+        sr_count(&prune->job->metrics.pruned, 1);
+    } else if (status != SR_NOT_FOUND) {
+        sr_log(SR_LOG_WARN, "offsite", "cannot remove, ignoring", "target=%s reason=\"%s\"",
+               prune->job->config->name, err.text);
+        prune->is_refused = true;
+    }
+    return status == SR_OK || status == SR_NOT_FOUND;
+}
+
+/* Whether the backup is ours to remove. It is not if another key signed it, if it was made under
+ * another name of the target, or if we may not read it. */
+static bool is_ours(const struct prune *prune, const struct sr_object_parts *parts)
+{
+    const struct sr_backup_job *job = prune->job;
+    enum sr_owner owner = SR_OWNER_OTHERS;
+    struct sr_err ignored = {0};
+    int status =
+        sr_place_whose(job->target, parts, prune->record, job->config->name, &owner, &ignored);
+    return status == SR_OK &&
+           (owner == SR_OWNER_US ||
+            (owner == SR_OWNER_NOBODY && sr_place_sealed_by_us(job->target, parts, prune->record)));
+}
+
+void prune_remove_backup(struct prune *prune, const struct sr_object_parts *parts)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    if (!is_ours(prune, parts)) {
+        return;
+    }
+    sr_proof_name(parts->cluster_id, parts->sequence, name);
+    if (parts->kind == SR_ARCHIVE_FULL &&
+        sr_place_is_our_proof(prune->job->target, parts, prune->record, prune->job->context) &&
+        !remove_object(prune, name)) {
+        return;
+    }
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, name);
+    if (!remove_object(prune, name)) {
+        return;
+    }
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_ARCHIVE, name);
+    (void)remove_object(prune, name);
+}
+
+void prune_remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_target_each_cb each)
+{
+    struct sr_err err = {0};
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    struct batch *batch = sr_zalloc(sizeof(*batch));
+    uint64_t removed = 0;
+    batch->prune = prune;
+    sr_object_prefix(prune->place, kind, prefix);
+    do {
+        uint64_t before = sr_counter_read(&prune->job->metrics.pruned);
+        batch->count = 0;
+        (void)sr_target_list(prune->job->target, prefix, each, batch, &err);
+        for (size_t i = 0; !prune->is_refused && i < batch->count; i++) {
+            prune_remove_backup(prune, &batch->archives[i]);
+        }
+        removed = sr_counter_read(&prune->job->metrics.pruned) - before;
+    } while (batch->count == BATCH_MAX && removed > 0 &&
+             !atomic_load(&prune->job->context->stopping));
+    sr_free(batch);
+}
+
+static bool is_same(const struct sr_object_parts *a, const struct sr_object_parts *b)
+{
+    return a->sequence == b->sequence && a->revision == b->revision;
+}
+
+int prune_add_to_batch(struct batch *batch, const struct sr_object_parts *parts)
+{
+    if (batch->count == 0 || !is_same(&batch->archives[batch->count - 1], parts)) {
+        batch->archives[batch->count++] = *parts;
+    }
+    return batch->count == BATCH_MAX ? SR_LIMIT : SR_OK; /* ends the listing */
+}
