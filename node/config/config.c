@@ -4,7 +4,7 @@
  *
  *   source.c     read the file and note the line of each field
  *   numbers.c    check the ranges of numbers
- *   schema.c     fill struct sr_config
+ *   schema.c     fill struct sr_config; complaint.c says why that failed
  *   numbers.c    set what was not given
  *   config.c     derive the ids of cluster and members
  *   validate.c   check names, addresses and what has to fit together

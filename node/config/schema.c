@@ -1,21 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tables for libcyaml, which say where each YAML field goes in struct sr_config.
- *
- * libcyaml explains an error only in its log: a sentence, and then the fields around the error, the
- * innermost first. We catch these lines and make one sentence with the field's full path.
+ * Tables for libcyaml, which say where each YAML field goes in struct sr_config. complaint.c
+ * explains what does not fit them.
  */
 #include "node/config/schema.h"
 
 #include <cyaml/cyaml.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/alloc.h"
+#include "node/config/schema_internal.h"
 #include "storage/keys/archive_key.h" /* SR_RECOVERY_KEYS_MAX */
-
-#define TEXT_MAX 4096 /* a path or an address */
 
 /* The unnamed structs inside struct sr_config. */
 #define CLUSTER   __typeof__(((struct sr_config *)0)->cluster)
@@ -32,7 +26,6 @@
 #define OPTIONAL  (CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL)
 #define IF_GIVEN  CYAML_FLAG_OPTIONAL
 #define BY_NAME   (CYAML_FLAG_OPTIONAL | CYAML_FLAG_STRICT)
-#define COUNT(of) (sizeof(of) / sizeof((of)[0]))
 
 static const cyaml_schema_field_t tls_fields[] = {
     CYAML_FIELD_STRING_PTR("certificate", REQUIRED, struct sr_config_tls, certificate, 1, TEXT_MAX),
@@ -234,61 +227,6 @@ static const cyaml_schema_field_t config_fields[] = {
 static const cyaml_schema_value_t config_value = {
     CYAML_VALUE_MAPPING(CYAML_FLAG_POINTER, struct sr_config, config_fields)};
 
-/* ---- What libcyaml says ---- */
-
-#define TRACE_MAX 16
-
-struct complaint {
-    char sentence[256];
-    struct {
-        char field[64]; /* "" for an entry of a list */
-        unsigned index; /* from 0 */
-    } trace[TRACE_MAX]; /* innermost first */
-    size_t trace_count;
-};
-
-static void note_trace(struct complaint *complaint, const char *line)
-{
-    static const char in_field[] = "in mapping field '";
-    static const char in_entry[] = "in sequence entry '";
-    static const char in_mapping[] = "in mapping (";
-    if (complaint->trace_count == TRACE_MAX) {
-        return;
-    }
-    if (strstr(line, in_mapping) != NULL) { /* before its first field, or after an unknown one */
-        complaint->trace_count++;
-        return;
-    }
-    const char *found = strstr(line, in_field);
-    if (found != NULL) {
-        const char *name = found + sizeof(in_field) - 1;
-        char *out = complaint->trace[complaint->trace_count++].field;
-        snprintf(out, sizeof(complaint->trace[0].field), "%.*s", (int)strcspn(name, "'"), name);
-        return;
-    }
-    found = strstr(line, in_entry);
-    if (found != NULL) {
-        unsigned long number = strtoul(found + sizeof(in_entry) - 1, NULL, 10);
-        complaint->trace[complaint->trace_count++].index = (unsigned)(number > 0 ? number - 1 : 0);
-    }
-}
-
-__attribute__((format(printf, 3, 0))) static void on_log(cyaml_log_t level, void *arg,
-                                                         const char *format, va_list arguments)
-{
-    (void)level;
-    struct complaint *complaint = arg;
-    char line[512];
-    vsnprintf(line, sizeof(line), format, arguments);
-    line[strcspn(line, "\n")] = 0;
-    note_trace(complaint, line);
-    static const char prefix[] = "Load: ";
-    if (complaint->sentence[0] == 0 && strncmp(line, prefix, sizeof(prefix) - 1) == 0) {
-        snprintf(complaint->sentence, sizeof(complaint->sentence), "%.250s",
-                 line + sizeof(prefix) - 1);
-    }
-}
-
 static void *allocate(void *arg, void *pointer, size_t size)
 {
     (void)arg;
@@ -301,120 +239,11 @@ static void *allocate(void *arg, void *pointer, size_t size)
 
 static cyaml_config_t settings(struct complaint *complaint)
 {
-    return (cyaml_config_t){.log_fn = on_log,
+    return (cyaml_config_t){.log_fn = sr_config_complaint_note,
                             .log_ctx = complaint,
                             .log_level = CYAML_LOG_ERROR,
                             .mem_fn = allocate,
                             .flags = CYAML_CFG_NO_ALIAS};
-}
-
-/* ---- What we make of it ---- */
-
-/* Write the path that the trace gives, without its innermost @from steps. */
-static void trace_path(const struct complaint *complaint, size_t from, char *out, size_t size)
-{
-    size_t used = 0;
-    out[0] = 0;
-    for (size_t i = complaint->trace_count; i > from; i--) {
-        int n = complaint->trace[i - 1].field[0] != 0
-                    ? snprintf(out + used, size - used, "%s%s", used == 0 ? "" : ".",
-                               complaint->trace[i - 1].field)
-                    : snprintf(out + used, size - used, "[%u]", complaint->trace[i - 1].index);
-        used += (size_t)n;
-        if (used >= size) {
-            return;
-        }
-    }
-}
-
-/* Write the path of the field @name in the mapping that the innermost step is in. */
-static void named_path(const struct complaint *complaint, const char *name, char *out, size_t size)
-{
-    char around[SR_CONFIG_PATH_MAX / 2];
-    trace_path(complaint, 1, around, sizeof(around));
-    snprintf(out, size, "%s%s%.100s", around, around[0] == 0 ? "" : ".", name);
-}
-
-static const char *names_of(const char *path)
-{
-    return strcmp(path, "log.level") == 0    ? "one of debug, info, warn, error"
-           : strcmp(path, "log.format") == 0 ? "one of logfmt, json"
-           : strstr(path, ".sse") != NULL    ? "one of none, aes256, kms"
-           : strstr(path, ".lock") != NULL   ? "one of none, governance, compliance"
-                                             : "true or false";
-}
-
-static int entries_max(const char *path)
-{
-    static const struct {
-        const char *field;
-        int max;
-    } lists[] = {
-        {"client_urls", SR_CLIENT_URLS_MAX},        {"administrators", SR_ADMINISTRATORS_MAX},
-        {"targets", SR_BACKUP_TARGETS_MAX},         {"recovery_keys", SR_RECOVERY_KEYS_MAX},
-        {"regions_allowed", SR_BACKUP_REGIONS_MAX}, {"offsite.times", SR_BACKUP_TIMES_MAX}};
-    for (size_t i = 0; i < COUNT(lists); i++) {
-        if (strstr(path, lists[i].field) != NULL) {
-            return lists[i].max;
-        }
-    }
-    return SR_MEMBERS_MAX;
-}
-
-/* libcyaml says "Expecting SEQUENCE, got event: SCALAR". Say in plain words which type it wants. */
-static const char *type_wanted(const char *sentence)
-{
-    if (strstr(sentence, "Expecting MAPPING") != NULL) {
-        return "a mapping of fields";
-    }
-    if (strstr(sentence, "Expecting SEQUENCE") != NULL) {
-        return "a list";
-    }
-    return "a single value";
-}
-
-static int refuse_value(const struct sr_config_source *source, const struct complaint *complaint,
-                        struct sr_err *err)
-{
-    char path[SR_CONFIG_PATH_MAX];
-    trace_path(complaint, 0, path, sizeof(path));
-    if (strstr(complaint->sentence, "Invalid ENUM") != NULL) {
-        return sr_config_refuse(source, err, path, "must be %s", names_of(path));
-    }
-    return sr_config_refuse(source, err, path, "must be %s", type_wanted(complaint->sentence));
-}
-
-static int explain(const struct sr_config_source *source, const struct complaint *complaint,
-                   cyaml_err_t code, struct sr_err *err)
-{
-    char path[SR_CONFIG_PATH_MAX];
-    const char *colon = strstr(complaint->sentence, ": ");
-    const char *name = colon == NULL ? "" : colon + 2;
-    switch (code) {
-    case CYAML_ERR_INVALID_KEY:
-        named_path(complaint, name, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "unknown field");
-    case CYAML_ERR_MAPPING_FIELD_MISSING:
-        named_path(complaint, name, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "missing");
-    case CYAML_ERR_INVALID_VALUE:
-        return refuse_value(source, complaint, err);
-    case CYAML_ERR_STRING_LENGTH_MIN:
-        trace_path(complaint, 0, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "must not be empty");
-    case CYAML_ERR_STRING_LENGTH_MAX:
-        trace_path(complaint, 0, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "longer than %d bytes", TEXT_MAX);
-    case CYAML_ERR_SEQUENCE_ENTRIES_MIN:
-        trace_path(complaint, 1, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "needs at least one entry");
-    case CYAML_ERR_SEQUENCE_ENTRIES_MAX:
-        trace_path(complaint, 1, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "at most %d entries", entries_max(path));
-    default:
-        trace_path(complaint, 0, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "%s", complaint->sentence);
-    }
 }
 
 int sr_config_schema_load(const struct sr_config_source *source, struct sr_config **ret,
@@ -426,7 +255,7 @@ int sr_config_schema_load(const struct sr_config_source *source, struct sr_confi
     cyaml_err_t code =
         cyaml_load_data(source->text.data, source->text.size, &config, &config_value, &data, NULL);
     if (code != CYAML_OK) {
-        return explain(source, &complaint, code, err);
+        return sr_config_complaint_explain(source, &complaint, code, err);
     }
     *ret = data;
     return SR_OK;

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the tables of schema.c share with complaint.c, which explains their errors.
+ */
+#ifndef SR_NODE_CONFIG_SCHEMA_INTERNAL_H
+#define SR_NODE_CONFIG_SCHEMA_INTERNAL_H
+
+#include <cyaml/cyaml.h>
+
+#include "node/config/schema.h"
+
+#define TEXT_MAX  4096 /* a path or an address */
+
+#define COUNT(of) (sizeof(of) / sizeof((of)[0]))
+
+#define TRACE_MAX 16
+
+struct complaint {
+    char sentence[256];
+    struct {
+        char field[64]; /* "" for an entry of a list */
+        unsigned index; /* from 0 */
+    } trace[TRACE_MAX]; /* innermost first */
+    size_t trace_count;
+};
+
+/* ---- complaint.c ---- */
+
+/* libcyaml's log function. @arg is a struct complaint that began as zeros. */
+__attribute__((format(printf, 3, 0))) void
+sr_config_complaint_note(cyaml_log_t level, void *arg, const char *format, va_list arguments);
+/* Put into @err why libcyaml refused @source with @code. Returns the status. */
+int sr_config_complaint_explain(const struct sr_config_source *source,
+                                const struct complaint *complaint, cyaml_err_t code,
+                                struct sr_err *err);
+
+#endif
