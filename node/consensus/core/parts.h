@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "node/consensus/core/core.h"
+#include "node/consensus/core/list.h"
 #include "node/consensus/core/marks.h"
 #include "proto/limits.h"
 
@@ -22,48 +23,6 @@
 #define SR_CORE_FRAME_PAYLOAD_MAX ((size_t)4 * 1024 * 1024)
 /* How much a lagging follower gets at a time, read from the log on disk. */
 #define SR_CORE_CATCH_UP_BYTES ((size_t)2 * 1024 * 1024)
-
-struct sr_core_list {
-    struct sr_mail *head;
-    struct sr_mail *tail;
-};
-
-static inline void sr_core_list_push(struct sr_core_list *list, struct sr_mail *mail)
-{
-    mail->next = NULL;
-    if (list->tail == NULL) {
-        list->head = mail;
-    } else {
-        list->tail->next = mail;
-    }
-    list->tail = mail;
-}
-
-static inline struct sr_mail *sr_core_list_pop(struct sr_core_list *list)
-{
-    struct sr_mail *mail = list->head;
-    if (mail != NULL) {
-        list->head = mail->next;
-        if (list->head == NULL) {
-            list->tail = NULL;
-        }
-    }
-    return mail;
-}
-
-/* Move all of @more to the front of @list. */
-static inline void sr_core_list_prepend(struct sr_core_list *list, struct sr_core_list *more)
-{
-    if (more->head == NULL) {
-        return;
-    }
-    more->tail->next = list->head;
-    if (list->tail == NULL) {
-        list->tail = more->tail;
-    }
-    list->head = more->head;
-    *more = (struct sr_core_list){0};
-}
 
 /* ---- batches ---- */
 
