@@ -17,285 +17,9 @@
  *     snapshot is committed, so the leader has the same there. The message is made to begin after
  *     it.
  */
-#include <inttypes.h>
-#include <string.h>
+#include "node/consensus/core/raft_decode.h"
 
-#include "base/alloc.h"
-#include "base/log.h"
 #include "node/consensus/core/internal.h"
-
-/* A follower takes no more entries when its apply backlog is this many times its bounds. */
-#define BACKLOG_FACTOR 4
-
-static void refuse_message(struct sr_core *core, const struct sr_core_peer *peer, const char *why)
-{
-    sr_count(&core->metrics->refused_messages, 1);
-    sr_log(SR_LOG_ERROR, "consensus", "message refused", "member=%" PRIu64 " reason=\"%s\"",
-           peer->id, why);
-}
-
-static void deliver(struct sr_core *core, struct sr_core_peer *peer, struct raft_message *message)
-{
-    message->server_id = peer->id;
-    message->server_address = peer->address;
-    core->recv_cb(&core->io, message);
-}
-
-/* ---- entries ---- */
-
-static const char *check_append(const struct sr_core *core,
-                                const Strongroom__AppendEntries *message, struct sr_bytes payload)
-{
-    struct sr_reader reader = sr_reader_of(payload.data, payload.size);
-    uint64_t term = message->prev_log_term;
-    if (message->term == 0 || term > message->term) {
-        return "entries: term";
-    }
-    if ((message->prev_log_index == 0) != (term == 0)) {
-        return "entries: previous index without previous term";
-    }
-    if (message->n_entries > SR_INFLIGHT_ENTRIES_MAX) {
-        return "entries: too many";
-    }
-    if (message->term == raft_current_term(&core->raft) && core->raft.state == RAFT_LEADER) {
-        return "entries: a second leader in this term";
-    }
-    for (size_t i = 0; i < message->n_entries; i++) {
-        const Strongroom__Entry *entry = message->entries[i];
-        struct sr_bytes data = sr_read_bytes(&reader, entry->length);
-        if (entry->term < term || entry->term == 0 || entry->term > message->term) {
-            return "entries: term of an entry";
-        }
-        if (entry->type < RAFT_COMMAND || entry->type > RAFT_CHANGE) {
-            return "entries: type of an entry";
-        }
-        if (reader.failed || data.size > SR_BATCH_BYTES_MAX) {
-            return "entries: length of an entry";
-        }
-        if (entry->type == RAFT_CHANGE && sr_core_configuration_check(data, NULL) != SR_OK) {
-            return "entries: configuration";
-        }
-        term = entry->term;
-    }
-    return sr_reader_left(&reader) == 0 ? NULL : "entries: payload";
-}
-
-/* Whether the entry is committed here with another term than @term. */
-static bool contradicts(const struct sr_core *core, uint64_t index, uint64_t term)
-{
-    uint64_t ours = index == 0 ? 0 : sr_core_term_of(core, index);
-    return sr_core_is_committed(core, index) && ours != 0 && ours != term;
-}
-
-static bool contradiction(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__AppendEntries *message)
-{
-    if (message->term < raft_current_term(&core->raft) ||
-        !sr_core_guarded(core, SR_GUARD_COMMITTED)) {
-        return false; /* of the past: libraft refuses it before it looks */
-    }
-    uint64_t index = message->prev_log_index;
-    uint64_t term = message->prev_log_term;
-    bool found = contradicts(core, index, term);
-    for (size_t i = 0; i < message->n_entries && !found; i++) {
-        index++;
-        term = message->entries[i]->term;
-        found = contradicts(core, index, term);
-    }
-    if (found) {
-        sr_core_doubt_begin(core, peer, index, term);
-    }
-    return found;
-}
-
-static bool overloaded(const struct sr_core *core)
-{
-    size_t entries = 0;
-    size_t bytes = 0;
-    sr_core_backlog(core, &entries, &bytes);
-    return entries > (size_t)BACKLOG_FACTOR * SR_APPLY_ENTRIES_MAX ||
-           bytes > (size_t)BACKLOG_FACTOR * SR_APPLY_BYTES_MAX;
-}
-
-/* Deliver the entries [from, to) of @message as a message of their own. libraft wants them in one
- * allocation. */
-static void deliver_part(struct sr_core *core, struct sr_core_peer *peer,
-                         const Strongroom__AppendEntries *message, size_t from, size_t to,
-                         struct sr_reader *reader)
-{
-    struct raft_message part = {.type = RAFT_APPEND_ENTRIES};
-    struct raft_append_entries *append = &part.append_entries;
-    append->term = message->term;
-    append->prev_log_index = message->prev_log_index + from;
-    append->prev_log_term = from == 0 ? message->prev_log_term : message->entries[from - 1]->term;
-    append->leader_commit = message->leader_commit;
-    append->n_entries = (unsigned)(to - from);
-    if (to > from) {
-        size_t bytes = 0;
-        for (size_t i = from; i < to; i++) {
-            bytes += message->entries[i]->length;
-        }
-        struct sr_bytes data = sr_read_bytes(reader, bytes);
-        uint8_t *batch = sr_memdup(data.data, data.size);
-        uint8_t *next = batch;
-        append->entries = sr_calloc(to - from, sizeof(*append->entries));
-        for (size_t i = from; i < to; i++) {
-            struct raft_entry *entry = &append->entries[i - from];
-            entry->term = message->entries[i]->term;
-            entry->type = (enum raft_entry_type)message->entries[i]->type;
-            entry->buf.base = next;
-            entry->buf.len = message->entries[i]->length;
-            entry->batch = batch;
-            next += entry->buf.len;
-        }
-    }
-    deliver(core, peer, &part);
-}
-
-/* How many entries of @message to leave out, because libraft has dropped them from memory here.
- * SIZE_MAX: the message ends before what is in memory. */
-static size_t forgotten(const struct sr_core *core, const Strongroom__AppendEntries *message)
-{
-    const struct raft_trail *trail = &core->raft.trail;
-    uint64_t prev = message->prev_log_index;
-    if (prev >= trail->snapshot.index || prev > trail->offset || trail->offset == 0 ||
-        message->term < raft_current_term(&core->raft) ||
-        !sr_core_guarded(core, SR_GUARD_FORGOTTEN)) {
-        return 0;
-    }
-    uint64_t skip = trail->snapshot.index - prev;
-    return skip <= message->n_entries ? (size_t)skip : SIZE_MAX;
-}
-
-/* Deliver an empty message that begins after our last snapshot: the leader has the same up to
- * there. */
-static void deliver_known(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__AppendEntries *message)
-{
-    struct raft_message part = {.type = RAFT_APPEND_ENTRIES};
-    part.append_entries = (struct raft_append_entries){
-        .term = message->term,
-        .prev_log_index = core->raft.trail.snapshot.index,
-        .prev_log_term = core->raft.trail.snapshot.term,
-        .leader_commit = message->leader_commit,
-    };
-    deliver(core, peer, &part);
-}
-
-/* Before a new configuration, tell libraft what is committed already. It notes a configuration as
- * committed only if no newer one has arrived. Otherwise, if the new one were undone, libraft would
- * go back too far. */
-static void commit_before_change(struct sr_core *core, struct sr_core_peer *peer,
-                                 const Strongroom__AppendEntries *message, size_t from, size_t end,
-                                 struct sr_reader *reader)
-{
-    uint64_t prev = message->prev_log_index + from;
-    uint64_t term = from == 0 ? message->prev_log_term : message->entries[from - 1]->term;
-    if (from < end && message->entries[from]->type == RAFT_CHANGE && prev > 0 &&
-        core->raft.commit_index < prev && core->raft.commit_index < message->leader_commit &&
-        sr_core_term_of(core, prev) == term && sr_core_guarded(core, SR_GUARD_COMMIT_FIRST)) {
-        deliver_part(core, peer, message, from, from, reader);
-    }
-}
-
-static void decode_append(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__AppendEntries *message, struct sr_bytes payload)
-{
-    const char *why = check_append(core, message, payload);
-    if (why != NULL) {
-        refuse_message(core, peer, why);
-        return;
-    }
-    if (!sr_core_recall_may_follow(core, message->term) || contradiction(core, peer, message)) {
-        return;
-    }
-    peer->append_term = message->term;
-    sr_core_recall_seen(peer, message->term);
-    if (message->term >= raft_current_term(&core->raft)) {
-        core->leader_heard_ms = core->now_ms;
-    }
-    struct sr_reader reader = sr_reader_of(payload.data, payload.size);
-    size_t from = forgotten(core, message);
-    if (from == SIZE_MAX) {
-        deliver_known(core, peer, message);
-        sr_core_recall_committed(core, message);
-        return;
-    }
-    for (size_t i = 0; i < from; i++) {
-        (void)sr_read_bytes(&reader, message->entries[i]->length);
-    }
-    size_t end = overloaded(core) ? from : message->n_entries;
-    do {
-        /* libraft notes a configuration at the index of the message's first entry. */
-        size_t to = from + 1;
-        while (to < end && (message->entries[to]->type != RAFT_CHANGE ||
-                            !sr_core_guarded(core, SR_GUARD_SPLIT_CHANGE))) {
-            to++;
-        }
-        to = to < end ? to : end;
-        commit_before_change(core, peer, message, from, end, &reader);
-        deliver_part(core, peer, message, from, to, &reader);
-        from = to;
-    } while (from < end && !core->failed);
-    sr_core_recall_committed(core, message);
-}
-
-/* @peer may have lost entries that it had acknowledged in this term. libraft takes its answer for a
- * late message, and sends nothing more. So @peer catches up from the log on disk. */
-static void notice_loss(struct sr_core *core, struct sr_core_peer *peer,
-                        const Strongroom__AppendEntriesResult *message)
-{
-    raft_index match = 0;
-    if (message->rejected != 0 && raft_match_index(&core->raft, peer->id, &match) == 0 &&
-        message->last_log_index < match) {
-        peer->recall.lost = match;
-    }
-    if (message->last_log_index < peer->recall.lost) {
-        sr_core_catch_up_wanted(core, peer);
-    } else {
-        peer->recall.lost = 0;
-    }
-}
-
-static void decode_append_result(struct sr_core *core, struct sr_core_peer *peer,
-                                 const Strongroom__AppendEntriesResult *message)
-{
-    uint64_t term = raft_current_term(&core->raft);
-    if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
-        refuse_message(core, peer, "result: term or features");
-        return;
-    }
-    if (message->term == term && message->rejected != 0 &&
-        message->last_log_index >= message->rejected) {
-        refuse_message(core, peer, "result: refused what it has");
-        return;
-    }
-    sr_core_recall_seen(peer, message->term);
-    if (message->term == term && sr_core_leads(core)) {
-        peer->answered_ms = core->now_ms;
-        if (message->rejected != 0 || message->last_log_index >= peer->sent_last) {
-            peer->sent_last = 0; /* nothing is under way any more */
-        }
-        sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
-        if (message->rejected == 0) {
-            sr_core_recall_acknowledged(peer, term, message->last_log_index);
-        }
-        notice_loss(core, peer, message);
-    }
-    if (message->term > term && sr_core_leads(core)) {
-        sr_core_election_outbid(core, peer->id, message->term);
-    }
-    struct raft_message result = {.type = RAFT_APPEND_ENTRIES_RESULT};
-    result.append_entries_result = (struct raft_append_entries_result){
-        .version = 2,
-        .term = message->term,
-        .rejected = message->rejected,
-        .last_log_index = message->last_log_index,
-        .features = (unsigned short)message->features,
-        .capacity = (unsigned short)message->capacity,
-    };
-    deliver(core, peer, &result);
-}
 
 /* ---- elections ---- */
 
@@ -304,7 +28,7 @@ static void decode_vote(struct sr_core *core, struct sr_core_peer *peer,
 {
     if (message->term == 0 || message->candidate_id != peer->id ||
         (message->last_log_index == 0) != (message->last_log_term == 0)) {
-        refuse_message(core, peer, "vote: term, candidate or last entry");
+        sr_core_refuse_message(core, peer, "vote: term, candidate or last entry");
         return;
     }
     struct raft_message vote = {.type = RAFT_REQUEST_VOTE};
@@ -324,7 +48,7 @@ static void decode_vote(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     int role = sr_core_election_vote_as_voter(core);
-    deliver(core, peer, &vote);
+    sr_core_deliver(core, peer, &vote);
     sr_core_election_voted(core, role);
 }
 
@@ -332,7 +56,7 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RequestVoteResult *message)
 {
     if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
-        refuse_message(core, peer, "vote result: term or features");
+        sr_core_refuse_message(core, peer, "vote result: term or features");
         return;
     }
     if (core->raft.state != RAFT_CANDIDATE && sr_core_guarded(core, SR_GUARD_VOTE_RESULT)) {
@@ -354,14 +78,14 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
         .features = (unsigned short)message->features,
         .capacity = (unsigned short)message->capacity,
     };
-    deliver(core, peer, &result);
+    sr_core_deliver(core, peer, &result);
 }
 
 static void decode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__TimeoutNow *message)
 {
     if (message->term == 0 || (message->last_log_index == 0) != (message->last_log_term == 0)) {
-        refuse_message(core, peer, "timeout now: term or last entry");
+        sr_core_refuse_message(core, peer, "timeout now: term or last entry");
         return;
     }
     if (!sr_core_recall_may_stand(core)) {
@@ -376,7 +100,7 @@ static void decode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
         .last_log_index = message->last_log_index,
         .last_log_term = message->last_log_term,
     };
-    deliver(core, peer, &now);
+    sr_core_deliver(core, peer, &now);
 }
 
 /* The term of a message for libraft; 0: it has none. */
@@ -412,7 +136,7 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
     const Strongroom__Envelope *envelope = frame->envelope;
     uint64_t term = raft_current_term(&core->raft);
     if (term_of(envelope) > term && term_of(envelope) - term > SR_TERM_JUMP_MAX) {
-        refuse_message(core, peer, "a term that no elections have come to");
+        sr_core_refuse_message(core, peer, "a term that no elections have come to");
         return;
     }
     if (is_unheard(peer, envelope)) {
@@ -421,10 +145,10 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
     }
     switch (envelope->message_case) {
     case STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES:
-        decode_append(core, peer, envelope->append_entries, frame->payload);
+        sr_core_decode_append(core, peer, envelope->append_entries, frame->payload);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES_RESULT:
-        decode_append_result(core, peer, envelope->append_entries_result);
+        sr_core_decode_append_result(core, peer, envelope->append_entries_result);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE:
         decode_vote(core, peer, envelope->request_vote);
@@ -436,7 +160,7 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
         decode_timeout_now(core, peer, envelope->timeout_now);
         break;
     default:
-        refuse_message(core, peer, "unknown message");
+        sr_core_refuse_message(core, peer, "unknown message");
         break;
     }
 }
