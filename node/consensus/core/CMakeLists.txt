@@ -3,6 +3,7 @@ strongroom_library(sr_consensus_core
     SOURCES batch.c boot.c changes.c commits.c configuration.c core.c doubt.c election.c catch_up.c
         forward.c fsm.c heap.c retention.c leadership.c leases.c log_begin.c unsettled.c marks.c members.c
         membership.c progress.c raft_decode.c raft_decode_append.c raft_encode.c raft_io.c reads.c
+        reads_leader.c
         recall.c
         snapshot_metadata.c snapshots.c space.c task.c
     LINK sr_raftlog sr_state PkgConfig::raft PkgConfig::libuv)

@@ -17,8 +17,8 @@
  * leader may replace them, and then nothing reaches that index before somebody writes again. So
  * with each new term or leader, all reads ask anew.
  */
-#include "base/alloc.h"
 #include "node/consensus/core/internal.h"
+#include "node/consensus/core/reads_internal.h"
 
 /* How long to wait after a refusal. The member that we take for the leader does not lead. */
 #define RETRY_MS 20
@@ -51,9 +51,8 @@ void sr_core_reads_applied(struct sr_core *core)
     }
 }
 
-/* The round has found @index for all reads in it. @reply: of the leader; NULL: we lead. */
-static void take_index(struct sr_core *core, uint64_t index,
-                       const Strongroom__ReadIndexReply *reply)
+void sr_core_reads_take_index(struct sr_core *core, uint64_t index,
+                              const Strongroom__ReadIndexReply *reply)
 {
     struct sr_core_reads *reads = &core->reads;
     /* Never use a lower index than an earlier round of this term, so that ready stays in order. */
@@ -72,8 +71,7 @@ static void take_index(struct sr_core *core, uint64_t index,
     sr_core_reads_applied(core);
 }
 
-/* The round has failed: its reads wait for the next one. */
-static void abandon(struct sr_core *core)
+void sr_core_reads_abandon(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
     if (reads->asking) {
@@ -81,151 +79,6 @@ static void abandon(struct sr_core *core)
     }
     reads->asking = false;
     sr_core_list_prepend(&reads->waiting, &reads->asked);
-}
-
-/* ---- a round of the leader ---- */
-
-static void tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t round,
-                       bool refused)
-{
-    Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
-    reply.round = round;
-    reply.refused = refused;
-    reply.index = refused ? 0 : core->reads.index;
-    if (!refused) {
-        struct sr_buf *left = peer->leases_asked.ids;
-        sr_core_questions_answer(core, &peer->leases_asked);
-        reply.looked = (uint64_t *)(void *)left[0].data;
-        reply.n_looked = left[0].size / sizeof(uint64_t);
-        reply.renewed = (uint64_t *)(void *)left[1].data;
-        reply.n_renewed = left[1].size / sizeof(uint64_t);
-    }
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX_REPLY;
-    envelope.read_index_reply = &reply;
-    sr_core_send(core, peer, &envelope, NULL, 0);
-}
-
-static void probe(struct sr_core *core)
-{
-    Strongroom__TermProbe message = STRONGROOM__TERM_PROBE__INIT;
-    message.round = core->reads.round;
-    message.term = core->reads.term;
-    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
-    envelope.term_probe = &message;
-    for (size_t i = 0; i < core->peer_count; i++) {
-        if (!core->peers[i].term_confirmed && sr_core_is_voter(core, core->peers[i].id)) {
-            sr_core_send(core, &core->peers[i], &envelope, NULL, 0);
-        }
-    }
-    core->reads.sent_ms = core->now_ms;
-}
-
-static bool anybody_waits(const struct sr_core *core)
-{
-    bool waits = core->reads.waiting.head != NULL;
-    for (size_t i = 0; i < core->peer_count; i++) {
-        waits = waits || core->peers[i].read_waiting;
-    }
-    return waits;
-}
-
-static void start_round(struct sr_core *core)
-{
-    struct sr_core_reads *reads = &core->reads;
-    uint64_t commit = raft_commit_index(&core->raft);
-    uint64_t floor = sr_core_guarded(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
-    sr_check(!reads->asking && reads->asked.head == NULL); /* one round at a time */
-    reads->asking = true;
-    reads->asked_leader = 0;
-    reads->round++;
-    reads->term = raft_current_term(&core->raft);
-    reads->index = floor > commit ? floor : commit;
-    reads->started_ms = core->now_ms;
-    reads->asked = reads->waiting;
-    reads->waiting = (struct sr_core_list){0};
-    for (size_t i = 0; i < core->peer_count; i++) {
-        struct sr_core_peer *peer = &core->peers[i];
-        peer->term_confirmed = false;
-        peer->read_asked = peer->read_waiting;
-        peer->read_round = peer->read_round_waiting;
-        if (peer->read_waiting) {
-            struct sr_core_questions before = peer->leases_asked;
-            peer->leases_asked = peer->leases_waiting;
-            peer->leases_waiting = before;
-        }
-        peer->read_waiting = false;
-    }
-    sr_count(&core->metrics->read_rounds, 1);
-    probe(core);
-}
-
-static bool confirmed_by_majority(struct sr_core *core)
-{
-    const struct raft_configuration *conf = &core->raft.configuration;
-    unsigned voters = 0;
-    unsigned confirmed = 0;
-    for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].role != RAFT_VOTER) {
-            continue;
-        }
-        struct sr_core_peer *peer = sr_core_peer(core, conf->servers[i].id);
-        voters++;
-        confirmed +=
-            peer == NULL ? conf->servers[i].id == core->options.self : peer->term_confirmed;
-    }
-    return confirmed > voters / 2 || !sr_core_guarded(core, SR_GUARD_READ_ROUND);
-}
-
-static void refuse_peers(struct sr_core *core)
-{
-    for (size_t i = 0; i < core->peer_count; i++) {
-        struct sr_core_peer *peer = &core->peers[i];
-        if (peer->read_asked) {
-            tell_index(core, peer, peer->read_round, true);
-        }
-        if (peer->read_waiting) {
-            tell_index(core, peer, peer->read_round_waiting, true);
-        }
-        peer->read_asked = false;
-        peer->read_waiting = false;
-    }
-}
-
-static void finish_round(struct sr_core *core)
-{
-    for (size_t i = 0; i < core->peer_count; i++) {
-        struct sr_core_peer *peer = &core->peers[i];
-        if (peer->read_asked) {
-            sr_core_commits_await(peer, core->reads.index);
-            tell_index(core, peer, peer->read_round, false);
-            peer->read_asked = false;
-        }
-    }
-    take_index(core, core->reads.index, NULL);
-}
-
-static void turn_of_leader(struct sr_core *core)
-{
-    struct sr_core_reads *reads = &core->reads;
-    /* sr_core_leadership_notice ran before in this turn, so floor belongs to this term. */
-    if (reads->asking && reads->term != raft_current_term(&core->raft)) {
-        abandon(core);
-        refuse_peers(core);
-    }
-    for (;;) {
-        if (reads->asking && !confirmed_by_majority(core)) {
-            return;
-        }
-        if (reads->asking) {
-            finish_round(core);
-        }
-        if (!anybody_waits(core)) {
-            return;
-        }
-        start_round(core);
-    }
 }
 
 /* ---- a round of a follower ---- */
@@ -280,7 +133,7 @@ static void turn_of_follower(struct sr_core *core)
 void sr_core_reads_turn(struct sr_core *core)
 {
     if (sr_core_leads(core)) {
-        turn_of_leader(core);
+        sr_core_reads_lead(core);
     } else {
         turn_of_follower(core);
     }
@@ -294,7 +147,7 @@ void sr_core_reads_ask(struct sr_core *core, struct sr_core_peer *peer,
 {
     uint64_t round = message->round;
     if (!sr_core_leads(core)) {
-        tell_index(core, peer, round, true);
+        sr_core_reads_tell_index(core, peer, round, true);
         return;
     }
     if (peer->read_asked && peer->read_round == round) {
@@ -313,11 +166,11 @@ void sr_core_reads_told(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     if (reply->refused || !sr_core_leases_told(core, reply)) {
-        abandon(core);
+        sr_core_reads_abandon(core);
         reads->ask_not_before_ms = core->now_ms + RETRY_MS;
         return;
     }
-    take_index(core, reply->index, reply);
+    sr_core_reads_take_index(core, reply->index, reply);
 }
 
 /* Answer at once, in order with libraft's messages. Our term is durable already. */
@@ -349,17 +202,17 @@ void sr_core_reads_confirmed(struct sr_core *core, struct sr_core_peer *peer,
 
 void sr_core_reads_term_changed(struct sr_core *core)
 {
-    abandon(core);
+    sr_core_reads_abandon(core);
     sr_core_list_prepend(&core->reads.waiting, &core->reads.ready);
     core->reads.ready_index = 0;
-    refuse_peers(core);
+    sr_core_reads_refuse_peers(core);
     core->reads.ask_not_before_ms = 0;
 }
 
 void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
 {
     if (core->reads.asking && core->reads.asked_leader == member) {
-        abandon(core);
+        sr_core_reads_abandon(core);
     }
 }
 
@@ -387,7 +240,7 @@ void sr_core_reads_tick(struct sr_core *core)
     struct sr_core_reads *reads = &core->reads;
     struct sr_core_peer *leader = sr_core_peer(core, reads->asked_leader);
     if (reads->asking && reads->asked_leader == 0 && sr_core_leads(core)) {
-        probe(core);
+        sr_core_reads_probe(core);
     } else if (reads->asking && leader != NULL) {
         ask_leader(core, leader);
     }

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A round of reads on the leader. It notes an index and asks the voters whether its term is still
+ * the newest. When a majority says yes, its own reads and those of the followers get that index.
+ * reads.c says why that is safe.
+ */
+#include "node/consensus/core/internal.h"
+#include "node/consensus/core/reads_internal.h"
+
+void sr_core_reads_tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t round,
+                              bool refused)
+{
+    Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
+    reply.round = round;
+    reply.refused = refused;
+    reply.index = refused ? 0 : core->reads.index;
+    if (!refused) {
+        struct sr_buf *left = peer->leases_asked.ids;
+        sr_core_questions_answer(core, &peer->leases_asked);
+        reply.looked = (uint64_t *)(void *)left[0].data;
+        reply.n_looked = left[0].size / sizeof(uint64_t);
+        reply.renewed = (uint64_t *)(void *)left[1].data;
+        reply.n_renewed = left[1].size / sizeof(uint64_t);
+    }
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX_REPLY;
+    envelope.read_index_reply = &reply;
+    sr_core_send(core, peer, &envelope, NULL, 0);
+}
+
+void sr_core_reads_probe(struct sr_core *core)
+{
+    Strongroom__TermProbe message = STRONGROOM__TERM_PROBE__INIT;
+    message.round = core->reads.round;
+    message.term = core->reads.term;
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
+    envelope.term_probe = &message;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        if (!core->peers[i].term_confirmed && sr_core_is_voter(core, core->peers[i].id)) {
+            sr_core_send(core, &core->peers[i], &envelope, NULL, 0);
+        }
+    }
+    core->reads.sent_ms = core->now_ms;
+}
+
+static bool anybody_waits(const struct sr_core *core)
+{
+    bool waits = core->reads.waiting.head != NULL;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        waits = waits || core->peers[i].read_waiting;
+    }
+    return waits;
+}
+
+static void start_round(struct sr_core *core)
+{
+    struct sr_core_reads *reads = &core->reads;
+    uint64_t commit = raft_commit_index(&core->raft);
+    uint64_t floor = sr_core_guarded(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
+    sr_check(!reads->asking && reads->asked.head == NULL); /* one round at a time */
+    reads->asking = true;
+    reads->asked_leader = 0;
+    reads->round++;
+    reads->term = raft_current_term(&core->raft);
+    reads->index = floor > commit ? floor : commit;
+    reads->started_ms = core->now_ms;
+    reads->asked = reads->waiting;
+    reads->waiting = (struct sr_core_list){0};
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        peer->term_confirmed = false;
+        peer->read_asked = peer->read_waiting;
+        peer->read_round = peer->read_round_waiting;
+        if (peer->read_waiting) {
+            struct sr_core_questions before = peer->leases_asked;
+            peer->leases_asked = peer->leases_waiting;
+            peer->leases_waiting = before;
+        }
+        peer->read_waiting = false;
+    }
+    sr_count(&core->metrics->read_rounds, 1);
+    sr_core_reads_probe(core);
+}
+
+static bool confirmed_by_majority(struct sr_core *core)
+{
+    const struct raft_configuration *conf = &core->raft.configuration;
+    unsigned voters = 0;
+    unsigned confirmed = 0;
+    for (unsigned i = 0; i < conf->n; i++) {
+        if (conf->servers[i].role != RAFT_VOTER) {
+            continue;
+        }
+        struct sr_core_peer *peer = sr_core_peer(core, conf->servers[i].id);
+        voters++;
+        confirmed +=
+            peer == NULL ? conf->servers[i].id == core->options.self : peer->term_confirmed;
+    }
+    return confirmed > voters / 2 || !sr_core_guarded(core, SR_GUARD_READ_ROUND);
+}
+
+void sr_core_reads_refuse_peers(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        if (peer->read_asked) {
+            sr_core_reads_tell_index(core, peer, peer->read_round, true);
+        }
+        if (peer->read_waiting) {
+            sr_core_reads_tell_index(core, peer, peer->read_round_waiting, true);
+        }
+        peer->read_asked = false;
+        peer->read_waiting = false;
+    }
+}
+
+static void finish_round(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        if (peer->read_asked) {
+            sr_core_commits_await(peer, core->reads.index);
+            sr_core_reads_tell_index(core, peer, peer->read_round, false);
+            peer->read_asked = false;
+        }
+    }
+    sr_core_reads_take_index(core, core->reads.index, NULL);
+}
+
+void sr_core_reads_lead(struct sr_core *core)
+{
+    struct sr_core_reads *reads = &core->reads;
+    /* sr_core_leadership_notice ran before in this turn, so floor belongs to this term. */
+    if (reads->asking && reads->term != raft_current_term(&core->raft)) {
+        sr_core_reads_abandon(core);
+        sr_core_reads_refuse_peers(core);
+    }
+    for (;;) {
+        if (reads->asking && !confirmed_by_majority(core)) {
+            return;
+        }
+        if (reads->asking) {
+            finish_round(core);
+        }
+        if (!anybody_waits(core)) {
+            return;
+        }
+        start_round(core);
+    }
+}
