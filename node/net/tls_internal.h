@@ -46,4 +46,11 @@ bool sr_tls_peer_key(const SSL *ssl, uint8_t ret_key[32]);
 /* The text of the oldest error in OpenSSL's queue. Empties the queue. Never NULL. */
 const char *sr_tls_take_reason(void);
 
+/* ---- tls_files.c ---- */
+
+/* Keep OpenSSL from asking for a pass phrase. Call it once, before any file is read. */
+void sr_tls_forbid_terminal(void);
+/* Read @files into @ctx. @err names the file that is wrong. */
+int sr_tls_load_files(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_err *err);
+
 #endif

@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads certificate, key and CA into an OpenSSL context. The private key is read into locked
+ * memory, and only its owner may read its file.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ui.h>
+#include <openssl/x509.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/secret.h"
+#include "node/net/tls.h"
+#include "node/net/tls_internal.h"
+
+/* An RSA key of 16384 bits in PEM is 13 KB. */
+#define KEY_FILE_BYTES_MAX ((size_t)65536)
+
+const char *sr_tls_take_reason(void)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_error());
+    ERR_clear_error();
+    return reason == NULL ? "unknown failure" : reason;
+}
+
+/* OpenSSL reports a missing file in three different ways, so ask the system first. */
+static int check_readable(const char *what, const char *path, struct sr_err *err)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_INVALID, errno, "%s %s", what,
+                            path);
+    }
+    close(fd);
+    return SR_OK;
+}
+
+static int load_certificate(SSL_CTX *ctx, const char *path, struct sr_err *err)
+{
+    int status = check_readable("certificate", path, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    if (SSL_CTX_use_certificate_chain_file(ctx, path) != 1) {
+        return sr_err_set(err, SR_INVALID, "certificate %s: %s", path, sr_tls_take_reason());
+    }
+    return SR_OK;
+}
+
+static int load_ca(SSL_CTX *ctx, const char *path, struct sr_err *err)
+{
+    int status = check_readable("CA certificate", path, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(path);
+    if (names == NULL || SSL_CTX_load_verify_file(ctx, path) != 1) {
+        sk_X509_NAME_pop_free(names, X509_NAME_free);
+        return sr_err_set(err, SR_INVALID, "CA certificate %s: %s", path, sr_tls_take_reason());
+    }
+    SSL_CTX_set_client_CA_list(ctx, names); /* takes them */
+    return SR_OK;
+}
+
+/* Without this OpenSSL asks for a pass phrase on the terminal. */
+/* NOLINTNEXTLINE(readability-non-const-parameter): the type is OpenSSL's */
+static int no_pass_phrase(char *out, int size, int writing, void *arg)
+{
+    (void)out;
+    (void)size;
+    (void)writing;
+    (void)arg;
+    return -1;
+}
+
+/* Certificates can be under a pass phrase, too. For them OpenSSL uses the default of the process,
+ * which must not ask on the terminal either. */
+static int no_session(UI *ui)
+{
+    (void)ui;
+    return 0;
+}
+
+void sr_tls_forbid_terminal(void)
+{
+    UI_METHOD *method = UI_create_method("none");
+    sr_check(method != NULL && UI_method_set_opener(method, no_session) == 0);
+    UI_set_default_method(method);
+}
+
+static int parse_key(SSL_CTX *ctx, const char *path, const uint8_t *pem, size_t size,
+                     struct sr_err *err)
+{
+    BIO *bio = BIO_new_mem_buf(pem, (int)size);
+    sr_check(bio != NULL);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(bio, NULL, no_pass_phrase, NULL);
+    BIO_free(bio);
+    if (key == NULL) {
+        return sr_err_set(err, SR_INVALID, "private key %s: not an unencrypted PEM key: %s", path,
+                          sr_tls_take_reason());
+    }
+    /* This refuses a key that does not belong to the certificate, which is loaded already. */
+    int used = SSL_CTX_use_PrivateKey(ctx, key);
+    EVP_PKEY_free(key);
+    if (used != 1 || SSL_CTX_check_private_key(ctx) != 1) {
+        return sr_err_set(err, SR_INVALID, "private key %s: does not fit the certificate: %s", path,
+                          sr_tls_take_reason());
+    }
+    return SR_OK;
+}
+
+static int read_key(int fd, const char *path, uint8_t *pem, size_t *ret_size, struct sr_err *err)
+{
+    size_t size = 0;
+    for (;;) {
+        ssize_t got = read(fd, pem + size, KEY_FILE_BYTES_MAX - size);
+        if (got < 0 && errno != EINTR) {
+            return sr_err_errno(err, SR_INVALID, errno, "private key %s", path);
+        }
+        if (got == 0) {
+            *ret_size = size;
+            return SR_OK;
+        }
+        size += got > 0 ? (size_t)got : 0;
+        if (size == KEY_FILE_BYTES_MAX) {
+            return sr_err_set(err, SR_INVALID, "private key %s: larger than a key can be", path);
+        }
+    }
+}
+
+static int check_mode(int fd, const char *path, struct sr_err *err)
+{
+    struct stat file;
+    if (fstat(fd, &file) != 0) {
+        return sr_err_errno(err, SR_INVALID, errno, "private key %s", path);
+    }
+    if (sr_secret_file_is_open(&file)) {
+        return sr_err_set(err, SR_KEY,
+                          "private key %s: mode %04o lets others at it; run: chmod 0600 %s", path,
+                          (unsigned)file.st_mode & 07777u, path);
+    }
+    return SR_OK;
+}
+
+static int load_key_of(SSL_CTX *ctx, int fd, const char *path, struct sr_err *err)
+{
+    uint8_t *pem = sr_secret_alloc(KEY_FILE_BYTES_MAX);
+    size_t size = 0;
+    int status = read_key(fd, path, pem, &size, err);
+    if (status == SR_OK) {
+        status = parse_key(ctx, path, pem, size, err);
+    }
+    sr_secret_free(pem, KEY_FILE_BYTES_MAX);
+    return status;
+}
+
+static int load_key(SSL_CTX *ctx, const char *path, struct sr_err *err)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_INVALID, errno,
+                            "private key %s", path);
+    }
+    int status = check_mode(fd, path, err);
+    if (status == SR_OK) {
+        status = load_key_of(ctx, fd, path, err);
+    }
+    close(fd);
+    return status;
+}
+
+/* The certificate comes first, because the key is checked against it. */
+int sr_tls_load_files(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_err *err)
+{
+    int status = load_certificate(ctx, files->certificate, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = load_key(ctx, files->private_key, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    return load_ca(ctx, files->ca, err);
+}
