@@ -17,10 +17,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "node/admin/admin.h"
-#include "node/admin/client_pages.h"
 #include "node/admin/renewal.h"
 #include "node/api/api.h"
-#include "node/api/password_rules.h"
 #include "node/api/shutdown.h"
 #include "node/backup/backups.h"
 #include "node/cluster/controller_loop.h"
@@ -28,48 +26,9 @@
 #include "node/cluster/join_server.h"
 #include "node/datadir/datadir.h"
 #include "node/net/descriptors.h"
+#include "node/node_internal.h"
 #include "node/snapshot/snapshots.h"
 #include "node/storage.h"
-#include "proto/level.h"
-#include "storage/state/backups.h"
-#include "storage/state/cluster.h"
-
-#define LOOPS_MAX 8
-
-struct sr_node {
-    const struct sr_config *config;
-    struct sr_datadir dir;
-    struct sr_store *store;
-    struct sr_raftlog *log;
-    struct sr_raftlog_state log_state;
-    struct sr_rpc *rpc;
-    unsigned loop_count;
-    struct sr_origins origins;
-    struct sr_consensus *consensus;
-    struct sr_join_server *join_server;
-    struct sr_proposer *proposer;
-    struct sr_controller_loop *controller;
-    struct sr_snapshots *snapshots;
-    struct sr_backups *backups;
-    struct sr_initial_members initial_members;
-    struct sr_probes *probes;
-    struct sr_passwords *passwords;
-    struct sr_service_context service_context;
-    struct sr_watch_metrics watch_metrics;
-    struct sr_service *services[LOOPS_MAX];
-    struct sr_admin_options pages;
-    struct sr_admin *admin;
-    struct sr_renewal renewal;
-    bool rpc_running;
-
-    sem_t wake;             /* posted for a stop and for a failure */
-    atomic_bool stopping;   /* read by the admin port */
-    atomic_bool restarting; /* a snapshot is here, and the next start installs it */
-    atomic_int failure;     /* enum failure_state */
-    struct sr_err failed;   /* valid with FAILURE_KNOWN */
-};
-
-enum failure_state { FAILURE_NONE, FAILURE_BEING_WRITTEN, FAILURE_KNOWN };
 
 /* A part of the node has failed. The first failure ends the node. Any thread. */
 static void on_failure(void *arg, const struct sr_err *err)
@@ -188,24 +147,6 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
     return sr_datadir_mark_started(&node->dir, err);
 }
 
-static void ask_stop(void *arg)
-{
-    sr_node_ask_stop(arg);
-}
-
-static size_t get_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
-                           uint64_t *ret_age_ms)
-{
-    const struct sr_node *node = arg;
-    return sr_consensus_progress(node->consensus, out, ret_age_ms);
-}
-
-static unsigned get_feature_level(void *arg)
-{
-    const struct sr_node *node = arg;
-    return sr_controller_feature_level(sr_controller_loop_controller(node->controller));
-}
-
 static void start_controller(struct sr_node *node)
 {
     struct sr_controller_loop_options options = {
@@ -215,113 +156,11 @@ static void start_controller(struct sr_node *node)
         .incarnation = node->dir.incarnation,
         .consensus = node->consensus,
         .proposer = node->proposer,
-        .progress = get_progress,
+        .progress = sr_node_progress,
         .arg = node,
     };
     sr_proposer_start(node->proposer, node->consensus);
     node->controller = sr_controller_loop_start(&options);
-}
-
-static void get_offsite(void *arg, struct sr_backup_scheduler_view *ret)
-{
-    const struct sr_node *node = arg;
-    sr_backups_view(node->backups, ret);
-}
-
-static void back_up_now(void *arg)
-{
-    const struct sr_node *node = arg;
-    sr_backups_run_now(node->backups);
-}
-
-static void get_overview(void *arg, struct sr_cluster_overview *ret)
-{
-    const struct sr_node *node = arg;
-    struct sr_member_progress members[SR_MEMBERS_MAX];
-    uint64_t age_ms = 0;
-    size_t count = sr_consensus_progress(node->consensus, members, &age_ms);
-    sr_cluster_overview(node->store, sr_controller_loop_controller(node->controller), members,
-                        count, age_ms, ret);
-}
-
-/* What pages tell, on the admin port and on the client port. */
-static void describe_node(struct sr_node *node)
-{
-    const struct sr_config *config = node->config;
-    node->pages = (struct sr_admin_options){
-        .listen = config->admin.listen,
-        .node_name = config->name,
-        .zone = sr_config_self(config)->zone,
-        .cluster_name = config->cluster.name,
-        .consensus = node->consensus,
-        .store = node->store,
-        .log = node->log,
-        .rpc = node->rpc,
-        .watches = &node->watch_metrics,
-        .overview = get_overview,
-        .offsite = get_offsite,
-        .arg = node,
-        .stopping = &node->stopping,
-        .certificates = node->renewal.certificates,
-        .cluster_id = node->dir.cluster_id,
-        .member_id = node->dir.member_id,
-        .snapshot_sender = sr_snapshots_sender_metrics(node->snapshots),
-        .snapshot_receiver = sr_snapshots_receiver_metrics(node->snapshots),
-    };
-}
-
-static bool make_page(void *arg, struct sr_rpc_page *page)
-{
-    const struct sr_node *node = arg;
-    return sr_client_page(&node->pages, page);
-}
-
-static void start_services(struct sr_node *node, const uint64_t *loop_origins)
-{
-    const struct sr_config *config = node->config;
-    struct sr_probes_options probes = {.cluster_id = node->dir.cluster_id,
-                                       .self = node->dir.member_id,
-                                       .feature_level = config->cluster.feature_level,
-                                       .tls = sr_tls_files_of(&config->peer.tls),
-                                       .origins = &node->origins};
-    node->probes = sr_probes_new(&probes);
-    node->passwords = sr_passwords_new(&node->origins);
-    sr_initial_members_describe(config, &node->initial_members);
-    node->service_context = (struct sr_service_context){
-        .cluster_id = node->dir.cluster_id,
-        .member_id = node->dir.member_id,
-        .members = node->initial_members.members,
-        .member_count = config->cluster.members_count,
-        .store = node->store,
-        .consensus = node->consensus,
-        .probes = node->probes,
-        .passwords = node->passwords,
-        .login_rules = sr_login_rules_of(config),
-        .request_timeout_ms = config->client.request_timeout_ms,
-        .administrators = config->cluster.administrators,
-        .administrator_count = config->cluster.administrators_count,
-        .zones_min = (int)config->cluster.zones_min,
-        .progress = get_progress,
-        .feature_level = get_feature_level,
-        .offsite = get_offsite,
-        .back_up_now = back_up_now,
-        .page = make_page,
-        .ask_stop = ask_stop,
-        .certificates = node->renewal.certificates,
-        .watch_metrics = &node->watch_metrics,
-        .watch_progress_ms = config->client.watch_progress_ms,
-        .arg = node,
-    };
-    describe_node(node);
-    sr_check(node->loop_count <= LOOPS_MAX);
-    for (unsigned i = 0; i < node->loop_count; i++) {
-        node->services[i] =
-            sr_service_new(&node->service_context, loop_origins[i], sr_rpc_mailbox(node->rpc, i));
-        struct sr_rpc_handler handler = sr_service_handler(node->services[i]);
-        sr_rpc_set_handler(node->rpc, i, &handler);
-    }
-    sr_rpc_start(node->rpc);
-    node->rpc_running = true;
 }
 
 static int start_admin(struct sr_node *node, struct sr_err *err)
@@ -368,7 +207,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     }
     start_controller(node);
     sr_backups_start(node->backups, node->consensus);
-    start_services(node, loop_origins);
+    sr_node_start_services(node, loop_origins);
     status = start_admin(node, err);
     if (status == SR_OK) {
         sr_renewal_start(&node->renewal, node->rpc, node->consensus, node->admin);

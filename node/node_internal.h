@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The parts of a running node. node.c starts and stops them, and services.c shows them to clients.
+ */
+#ifndef SR_NODE_NODE_INTERNAL_H
+#define SR_NODE_NODE_INTERNAL_H
+
+#include <semaphore.h>
+#include <stdatomic.h>
+
+#include "node/admin/admin.h"
+#include "node/admin/renewal.h"
+#include "node/api/api.h"
+#include "node/backup/backups.h"
+#include "node/cluster/controller_loop.h"
+#include "node/cluster/initial_members.h"
+#include "node/cluster/join_server.h"
+#include "node/datadir/datadir.h"
+#include "node/node.h"
+#include "node/snapshot/snapshots.h"
+
+#define LOOPS_MAX 8
+
+struct sr_node {
+    const struct sr_config *config;
+    struct sr_datadir dir;
+    struct sr_store *store;
+    struct sr_raftlog *log;
+    struct sr_raftlog_state log_state;
+    struct sr_rpc *rpc;
+    unsigned loop_count;
+    struct sr_origins origins;
+    struct sr_consensus *consensus;
+    struct sr_join_server *join_server;
+    struct sr_proposer *proposer;
+    struct sr_controller_loop *controller;
+    struct sr_snapshots *snapshots;
+    struct sr_backups *backups;
+    struct sr_initial_members initial_members;
+    struct sr_probes *probes;
+    struct sr_passwords *passwords;
+    struct sr_service_context service_context;
+    struct sr_watch_metrics watch_metrics;
+    struct sr_service *services[LOOPS_MAX];
+    struct sr_admin_options pages;
+    struct sr_admin *admin;
+    struct sr_renewal renewal;
+    bool rpc_running;
+
+    sem_t wake;             /* posted for a stop and for a failure */
+    atomic_bool stopping;   /* read by the admin port */
+    atomic_bool restarting; /* a snapshot is here, and the next start installs it */
+    atomic_int failure;     /* enum failure_state */
+    struct sr_err failed;   /* valid with FAILURE_KNOWN */
+};
+
+enum failure_state { FAILURE_NONE, FAILURE_BEING_WRITTEN, FAILURE_KNOWN };
+
+/* ---- services.c ---- */
+
+/* Get how far the members are, from consensus. Returns their number. @arg: the node. */
+size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
+                        uint64_t *ret_age_ms);
+/* Give each client loop a service with its origin from @loop_origins, and let the loops run. */
+void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins);
+
+#endif

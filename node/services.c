@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Connects the services of the client loops, and the pages, to the other parts of a node. They ask
+ * through the functions here, so they need not know these parts.
+ */
+#include "base/check.h"
+#include "node/admin/admin.h"
+#include "node/admin/client_pages.h"
+#include "node/admin/renewal.h"
+#include "node/api/api.h"
+#include "node/api/password_rules.h"
+#include "node/backup/backups.h"
+#include "node/cluster/controller_loop.h"
+#include "node/cluster/initial_members.h"
+#include "node/node.h"
+#include "node/node_internal.h"
+#include "node/snapshot/snapshots.h"
+
+static void ask_stop(void *arg)
+{
+    sr_node_ask_stop(arg);
+}
+
+size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
+                        uint64_t *ret_age_ms)
+{
+    const struct sr_node *node = arg;
+    return sr_consensus_progress(node->consensus, out, ret_age_ms);
+}
+
+static unsigned get_feature_level(void *arg)
+{
+    const struct sr_node *node = arg;
+    return sr_controller_feature_level(sr_controller_loop_controller(node->controller));
+}
+
+static void get_offsite(void *arg, struct sr_backup_scheduler_view *ret)
+{
+    const struct sr_node *node = arg;
+    sr_backups_view(node->backups, ret);
+}
+
+static void back_up_now(void *arg)
+{
+    const struct sr_node *node = arg;
+    sr_backups_run_now(node->backups);
+}
+
+static void get_overview(void *arg, struct sr_cluster_overview *ret)
+{
+    const struct sr_node *node = arg;
+    struct sr_member_progress members[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(node->consensus, members, &age_ms);
+    sr_cluster_overview(node->store, sr_controller_loop_controller(node->controller), members,
+                        count, age_ms, ret);
+}
+
+/* What pages tell, on the admin port and on the client port. */
+static void describe_node(struct sr_node *node)
+{
+    const struct sr_config *config = node->config;
+    node->pages = (struct sr_admin_options){
+        .listen = config->admin.listen,
+        .node_name = config->name,
+        .zone = sr_config_self(config)->zone,
+        .cluster_name = config->cluster.name,
+        .consensus = node->consensus,
+        .store = node->store,
+        .log = node->log,
+        .rpc = node->rpc,
+        .watches = &node->watch_metrics,
+        .overview = get_overview,
+        .offsite = get_offsite,
+        .arg = node,
+        .stopping = &node->stopping,
+        .certificates = node->renewal.certificates,
+        .cluster_id = node->dir.cluster_id,
+        .member_id = node->dir.member_id,
+        .snapshot_sender = sr_snapshots_sender_metrics(node->snapshots),
+        .snapshot_receiver = sr_snapshots_receiver_metrics(node->snapshots),
+    };
+}
+
+static bool make_page(void *arg, struct sr_rpc_page *page)
+{
+    const struct sr_node *node = arg;
+    return sr_client_page(&node->pages, page);
+}
+
+void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
+{
+    const struct sr_config *config = node->config;
+    struct sr_probes_options probes = {.cluster_id = node->dir.cluster_id,
+                                       .self = node->dir.member_id,
+                                       .feature_level = config->cluster.feature_level,
+                                       .tls = sr_tls_files_of(&config->peer.tls),
+                                       .origins = &node->origins};
+    node->probes = sr_probes_new(&probes);
+    node->passwords = sr_passwords_new(&node->origins);
+    sr_initial_members_describe(config, &node->initial_members);
+    node->service_context = (struct sr_service_context){
+        .cluster_id = node->dir.cluster_id,
+        .member_id = node->dir.member_id,
+        .members = node->initial_members.members,
+        .member_count = config->cluster.members_count,
+        .store = node->store,
+        .consensus = node->consensus,
+        .probes = node->probes,
+        .passwords = node->passwords,
+        .login_rules = sr_login_rules_of(config),
+        .request_timeout_ms = config->client.request_timeout_ms,
+        .administrators = config->cluster.administrators,
+        .administrator_count = config->cluster.administrators_count,
+        .zones_min = (int)config->cluster.zones_min,
+        .progress = sr_node_progress,
+        .feature_level = get_feature_level,
+        .offsite = get_offsite,
+        .back_up_now = back_up_now,
+        .page = make_page,
+        .ask_stop = ask_stop,
+        .certificates = node->renewal.certificates,
+        .watch_metrics = &node->watch_metrics,
+        .watch_progress_ms = config->client.watch_progress_ms,
+        .arg = node,
+    };
+    describe_node(node);
+    sr_check(node->loop_count <= LOOPS_MAX);
+    for (unsigned i = 0; i < node->loop_count; i++) {
+        node->services[i] =
+            sr_service_new(&node->service_context, loop_origins[i], sr_rpc_mailbox(node->rpc, i));
+        struct sr_rpc_handler handler = sr_service_handler(node->services[i]);
+        sr_rpc_set_handler(node->rpc, i, &handler);
+    }
+    sr_rpc_start(node->rpc);
+    node->rpc_running = true;
+}
