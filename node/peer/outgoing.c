@@ -3,11 +3,9 @@
  * The connection that we open to a member, and that we send on. Only the answer to our hello and
  * answers to our pings come back on it. Its states are drawn in peers_internal.h.
  */
-#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 
-#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -40,7 +38,7 @@ static void report_problem(struct outgoing *outgoing, const struct sr_err *reaso
 
 static void on_timer(uv_timer_t *timer);
 
-static void wait_before_next(struct outgoing *outgoing)
+void outgoing_wait(struct outgoing *outgoing)
 {
     /* A random time between half and all of the back-off, so that members that lost the same peer
      * do not come back all at once. */
@@ -53,11 +51,11 @@ static void wait_before_next(struct outgoing *outgoing)
     uv_timer_start(&outgoing->timer, on_timer, delay_ms, 0);
 }
 
-static void retry_later(struct outgoing *outgoing, const struct sr_err *reason)
+void outgoing_retry_later(struct outgoing *outgoing, const struct sr_err *reason)
 {
     sr_check(outgoing->stream == NULL);
     report_problem(outgoing, reason);
-    wait_before_next(outgoing);
+    outgoing_wait(outgoing);
 }
 
 /* End the connection for a reason that the stream does not know. on_close does the rest. */
@@ -224,7 +222,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     link_input_close(&outgoing->input);
     if (!peers->is_closing && !outgoing->member->is_leaving) {
         uv_timer_stop(&outgoing->timer);
-        retry_later(outgoing, &why);
+        outgoing_retry_later(outgoing, &why);
         if (was_up) {
             sr_gauge_set(&outgoing->member->metrics.up, 0);
             peers->events.on_link(peers->arg, outgoing->member->id, false);
@@ -236,7 +234,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
 static const struct sr_stream_events stream_events = {
     .on_open = on_open, .on_data = on_data, .on_close = on_close};
 
-static void connect_to(struct outgoing *outgoing, const struct sockaddr *address)
+void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address)
 {
     struct sr_err err = {0};
     struct sr_peers *peers = outgoing->peers;
@@ -244,67 +242,12 @@ static void connect_to(struct outgoing *outgoing, const struct sockaddr *address
     outgoing->stream = sr_stream_connect(peers->loop, &target, peers->client_tls,
                                          CONNECT_TIMEOUT_MS, &stream_events, outgoing, &err);
     if (outgoing->stream == NULL) {
-        retry_later(outgoing, &err);
+        outgoing_retry_later(outgoing, &err);
         return;
     }
     outgoing->state = OUTGOING_CONNECTING;
     outgoing->member->references++;
     link_input_init(&outgoing->input);
-}
-
-/* A name may have several addresses: each attempt takes the next one. */
-static const struct sockaddr *choose_address(const struct addrinfo *found, unsigned attempt)
-{
-    unsigned count = 0;
-    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
-        count++;
-    }
-    sr_check(count > 0);
-    for (unsigned skip = attempt % count; skip > 0; skip--) {
-        found = found->ai_next;
-    }
-    return found->ai_addr;
-}
-
-static void on_resolved(uv_getaddrinfo_t *lookup, int status, struct addrinfo *found)
-{
-    struct outgoing *outgoing = lookup->data;
-    struct sr_peers *peers = outgoing->peers;
-    bool is_wanted = !peers->is_closing && !outgoing->member->is_leaving;
-    if (is_wanted && outgoing->is_moved) {
-        wait_before_next(outgoing);
-    } else if (is_wanted && status == 0) {
-        const struct sockaddr *address = choose_address(found, outgoing->attempts);
-        outgoing->member->host_reached = sr_host_slot(address);
-        connect_to(outgoing, address);
-    } else if (is_wanted) {
-        struct sr_err err;
-        sr_err_set(&err, SR_NETWORK, "look up %.255s: %s", outgoing->member->address,
-                   uv_strerror(status));
-        retry_later(outgoing, &err);
-    }
-    uv_freeaddrinfo(found);
-    members_unreference(outgoing->member);
-}
-
-static void look_up(struct outgoing *outgoing)
-{
-    char host[SR_HOST_TEXT_MAX];
-    char port[6];
-    sr_check(sr_address_split(outgoing->member->address, host, port, NULL) == SR_OK);
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    hints.ai_flags = AI_NUMERICSERV;
-    outgoing->state = OUTGOING_RESOLVING;
-    outgoing->is_moved = false;
-    int failure =
-        uv_getaddrinfo(outgoing->peers->loop, &outgoing->lookup, on_resolved, host, port, &hints);
-    if (failure != 0) {
-        struct sr_err err;
-        sr_err_set(&err, SR_NETWORK, "look up %s: %s", host, uv_strerror(failure));
-        retry_later(outgoing, &err);
-        return;
-    }
-    outgoing->member->references++;
 }
 
 void outgoing_start(struct outgoing *outgoing)
@@ -313,9 +256,9 @@ void outgoing_start(struct outgoing *outgoing)
     struct sockaddr_storage address;
     outgoing->attempts++;
     if (sr_address_numeric(outgoing->member->address, &address, NULL) == SR_OK) {
-        connect_to(outgoing, (struct sockaddr *)&address);
+        outgoing_connect(outgoing, (struct sockaddr *)&address);
     } else {
-        look_up(outgoing);
+        outgoing_look_up(outgoing);
     }
 }
 

@@ -5,6 +5,7 @@
  *   peers.c         opens and closes all links, and has the tick
  *   members.c       who the other members are
  *   outgoing.c      the connection to a member: we send on it
+ *   lookup.c        finds the address for that connection
  *   incoming.c      the connection from a member: we receive on it
  *   link.c          what both have: frames and hellos
  *   twins.c         two nodes that run as one member
@@ -243,6 +244,16 @@ void outgoing_move(struct outgoing *outgoing);
 void outgoing_hurry(struct outgoing *outgoing);
 void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns);
 void outgoing_close(struct outgoing *outgoing, bool abort);
+/* Make the next attempt after a pause. */
+void outgoing_wait(struct outgoing *outgoing);
+/* The same, and log @reason if it is new. */
+void outgoing_retry_later(struct outgoing *outgoing, const struct sr_err *reason);
+/* Connect to @address, or retry later. */
+void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address);
+
+/* lookup.c */
+/* Look up the member's host, and then connect or retry later. */
+void outgoing_look_up(struct outgoing *outgoing);
 
 /* incoming.c */
 /* @arg: the peers. */
