@@ -13,8 +13,9 @@
  *
  * A snapshot that was taken over is one: made of what was staged, it has the same content.
  */
-#include "node/snapshot/receiver.c" /* one attempt of it, without its thread and its pauses */
+#include "node/snapshot/receiver_attempt.c" /* without the thread and its pauses */
 
+#include "base/check.h"
 #include "proto/limits.h"
 #include "scratch.h"
 #include "storage/mvcc/store_internal.h"
@@ -301,11 +302,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     cut_chunks();
     is_complete = false;
     if (sender.is_cut) {
-        (void)attempt_fetch(&receiver, SENDER, &err);
+        (void)sr_snapshot_receiver_attempt(&receiver, SENDER, &err);
         sender.is_cut = false;
     }
     if (!is_complete) {
-        (void)attempt_fetch(&receiver, SENDER, &err);
+        (void)sr_snapshot_receiver_attempt(&receiver, SENDER, &err);
     }
     if (is_complete) {
         check_taken_over();

@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One attempt to fetch a snapshot. It opens what is staged, asks a member for the rest, stores it
+ * chunk by chunk, and reads all of it back.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "node/peer/bulk.h"
+#include "node/snapshot/receiver.h"
+#include "node/snapshot/receiver_internal.h"
+#include "storage/mvcc/store.h"
+#include "storage/snapshot/snapshot.h"
+
+#define LOG_EVERY_NS ((uint64_t)10 * 1000 * 1000 * 1000)
+
+struct attempt {
+    struct sr_snapshot_receiver *receiver;
+    uint64_t member;
+    struct sr_snapshot_writer *writer;
+    struct sr_bulk *bulk;
+    uint64_t index; /* of the log, up to which the snapshot goes; 0: not known yet */
+    uint64_t bytes; /* how much of the snapshot is here */
+    uint64_t total;
+    uint64_t logged_ns;
+};
+
+static int open_writer(struct attempt *attempt, struct sr_err *err)
+{
+    const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
+    char path[PATH_MAX];
+    int status = options->stage(options->arg, path, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_snapshot_writer_options writer = {
+        .dir = path,
+        .keyring = options->keyring,
+        .cluster_id = options->cluster_id,
+        .member_id = options->member_id,
+        .map_bytes = options->map_bytes,
+        .disk_reserve_bytes = options->disk_reserve_bytes,
+        .staged_entries_max = options->staged_entries_max,
+    };
+    return sr_snapshot_writer_open(&writer, &attempt->writer, err);
+}
+
+/* What is staged cannot be continued. */
+static int start_over(struct attempt *attempt, struct sr_err *err)
+{
+    sr_snapshot_writer_close(attempt->writer);
+    attempt->writer = NULL;
+    const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
+    int status = options->discard(options->arg, err);
+    return status == SR_OK ? open_writer(attempt, err) : status;
+}
+
+static int stage(struct attempt *attempt, struct sr_err *err)
+{
+    int status = open_writer(attempt, err);
+    if (status == SR_OK || status == SR_EXISTS || status == SR_NO_SPACE || status == SR_IO) {
+        return status;
+    }
+    sr_log(SR_LOG_WARN, "image", "what was staged is thrown away", "reason=\"%s\"", err->text);
+    return start_over(attempt, err);
+}
+
+static int connect_to(struct attempt *attempt, struct sr_err *err)
+{
+    const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
+    struct sr_snapshot_source source;
+    if (!options->find(options->arg, attempt->member, &source)) {
+        return sr_err_set(err, SR_NOT_FOUND, "member %016" PRIx64 " is not known here",
+                          attempt->member);
+    }
+    struct sr_bulk_options bulk = {
+        .cluster_id = options->cluster_id,
+        .self = options->member_id,
+        .target = attempt->member,
+        .target_name = source.name,
+        .address = source.address,
+        .purpose = STRONGROOM__HELLO__PURPOSE__IMAGE,
+        .feature_level = options->feature_level,
+        .tls = options->tls,
+        .stop = &attempt->receiver->stop,
+    };
+    return sr_bulk_connect(&bulk, &attempt->bulk, err);
+}
+
+static int ask_for_snapshot(struct attempt *attempt, const struct sr_snapshot_position *position,
+                            struct sr_err *err)
+{
+    uint8_t packed[SR_SNAPSHOT_POSITION_BYTES];
+    Strongroom__ImageRequest request = STRONGROOM__IMAGE_REQUEST__INIT;
+    request.after_index = sr_store_applied_index(attempt->receiver->options.store);
+    if (position->chunk > 0) {
+        sr_snapshot_position_pack(position, packed);
+        request.position = (ProtobufCBinaryData){sizeof(packed), packed};
+    }
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REQUEST;
+    envelope.image_request = &request;
+    return sr_bulk_send(attempt->bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
+}
+
+/* The next frame, which must be of @kind. */
+static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kind,
+                  struct sr_frame *ret_frame, struct sr_err *err)
+{
+    int status = sr_bulk_receive(attempt->bulk, ret_frame, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__Envelope *envelope = ret_frame->envelope;
+    if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REFUSED) {
+        return sr_err_set(err, SR_REFUSED, "the member says: %.250s",
+                          envelope->image_refused->reason);
+    }
+    return envelope->message_case == kind
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID,
+                            "a message of kind %d where one of kind %d is expected",
+                            (int)envelope->message_case, (int)kind);
+}
+
+static void show(struct attempt *attempt)
+{
+    struct sr_snapshot_receiver_metrics *metrics = &attempt->receiver->metrics;
+    sr_gauge_set(&metrics->image_bytes, (int64_t)attempt->bytes);
+    sr_gauge_set(&metrics->image_total, (int64_t)attempt->total);
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    if (now_ns - attempt->logged_ns >= LOG_EVERY_NS) {
+        attempt->logged_ns = now_ns;
+        sr_log(SR_LOG_INFO, "image", "receiving",
+               "member=%016" PRIx64 " received_bytes=%" PRIu64 " bytes=%" PRIu64, attempt->member,
+               attempt->bytes, attempt->total);
+    }
+}
+
+static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_snapshot_position position;
+    struct sr_frame frame;
+    sr_snapshot_writer_position(attempt->writer, &position);
+    int status = ask_for_snapshot(attempt, &position, err);
+    if (status == SR_OK) {
+        status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_IMAGE_BEGIN, &frame, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__ImageBegin *begin = frame.envelope->image_begin;
+    attempt->index = begin->index;
+    attempt->total = begin->bytes;
+    attempt->bytes = begin->resumed ? position.bytes : 0;
+    sr_log(SR_LOG_INFO, "image", begin->resumed ? "receiving on" : "receiving",
+           "member=%016" PRIx64 " index=%" PRIu64 " term=%" PRIu64 " revision=%" PRId64
+           " bytes=%" PRIu64 " at=%" PRIu64,
+           attempt->member, begin->index, begin->term, begin->revision, begin->bytes,
+           attempt->bytes);
+    show(attempt);
+    return begin->resumed || position.chunk == 0 ? SR_OK : start_over(attempt, err);
+}
+
+static int take_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *err)
+{
+    struct sr_frame frame;
+    int status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_IMAGE_CHUNK, &frame, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__ImageChunk *message = frame.envelope->image_chunk;
+    struct sr_snapshot_chunk chunk = {
+        .number = message->number, .data = frame.payload, .last = message->last};
+    if (message->content.len != sizeof(chunk.content) ||
+        frame.payload.size > SR_SNAPSHOT_CHUNK_BYTES_MAX) {
+        return sr_err_set(err, SR_INVALID, "chunk %" PRIu64 " is malformed", message->number);
+    }
+    memcpy(chunk.content, message->content.data, sizeof(chunk.content));
+    status = sr_snapshot_writer_put(attempt->writer, &chunk, err);
+    if (status == SR_OK) {
+        attempt->bytes += frame.payload.size;
+        sr_count(&attempt->receiver->metrics.received_bytes, frame.payload.size);
+        show(attempt);
+        *ret_last = chunk.last;
+    }
+    return status;
+}
+
+/* Whether the log has brought us further by now. Then the snapshot would be a step back. */
+static bool is_overtaken(const struct attempt *attempt)
+{
+    return attempt->index != 0 &&
+           attempt->index <= sr_store_applied_index(attempt->receiver->options.store);
+}
+
+static int give_up(struct attempt *attempt, struct sr_err *err)
+{
+    sr_log(SR_LOG_INFO, "image", "not needed any more", "index=%" PRIu64, attempt->index);
+    return sr_err_set(err, SR_CLOSED, "the image is not needed any more");
+}
+
+static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
+{
+    struct sr_snapshot_receiver *receiver = attempt->receiver;
+    sr_log(SR_LOG_INFO, "image", "verifying", "bytes=%" PRIu64, attempt->bytes);
+    sr_bulk_close(attempt->bulk); /* the sender need not wait for that */
+    attempt->bulk = NULL;
+    int status = sr_snapshot_writer_finish(attempt->writer, err);
+    while (status == SR_NO_SPACE && sr_clock_sleep(PAUSE_MS, &receiver->stop)) {
+        status = sr_snapshot_writer_finish(attempt->writer, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    if (is_overtaken(attempt)) {
+        return give_up(attempt, err);
+    }
+    sr_snapshot_writer_close(attempt->writer);
+    attempt->writer = NULL;
+    return receiver->options.complete(receiver->options.arg, err);
+}
+
+/* Whether an earlier run has staged everything, but ended before it had read it back. If the
+ * snapshot is not ahead of us any more, throw it away. */
+static int look_for_all(struct attempt *attempt, bool *ret_all, struct sr_err *err)
+{
+    uint64_t index = 0;
+    struct sr_snapshot_position position;
+    *ret_all = sr_snapshot_writer_has_all(attempt->writer, &index);
+    attempt->index = index;
+    if (*ret_all && index <= sr_store_applied_index(attempt->receiver->options.store)) {
+        *ret_all = false;
+        return start_over(attempt, err);
+    }
+    sr_snapshot_writer_position(attempt->writer, &position);
+    attempt->bytes = position.bytes;
+    return SR_OK;
+}
+
+static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
+{
+    int status = stage(attempt, err);
+    if (status == SR_EXISTS) {
+        return SR_OK; /* a complete one only waits for the restart */
+    }
+    bool last = false;
+    bool all = false;
+    if (status == SR_OK) {
+        status = look_for_all(attempt, &all, err);
+    }
+    if (status == SR_OK && all) {
+        return finish_snapshot(attempt, err);
+    }
+    if (status == SR_OK) {
+        status = connect_to(attempt, err);
+    }
+    if (status == SR_OK) {
+        status = begin_snapshot(attempt, err);
+    }
+    while (status == SR_OK && !last) {
+        status = is_overtaken(attempt) ? give_up(attempt, err) : take_chunk(attempt, &last, err);
+    }
+    return status == SR_OK ? finish_snapshot(attempt, err) : status;
+}
+
+/* Errors that stay if we go on from what is staged. */
+static bool is_spoiled(int status)
+{
+    return status == SR_CORRUPT || status == SR_FORMAT || status == SR_KEY;
+}
+
+int sr_snapshot_receiver_attempt(struct sr_snapshot_receiver *receiver, uint64_t member,
+                                 struct sr_err *err)
+{
+    struct attempt attempt = {
+        .receiver = receiver, .member = member, .logged_ns = sr_clock_monotonic_ns()};
+    sr_gauge_set(&receiver->metrics.receiving, 1);
+    int status = fetch_snapshot(&attempt, err);
+    sr_bulk_close(attempt.bulk);
+    sr_snapshot_writer_close(attempt.writer);
+    if (is_spoiled(status) || (status == SR_CLOSED && is_overtaken(&attempt))) {
+        (void)receiver->options.discard(receiver->options.arg, NULL);
+    }
+    sr_gauge_set(&receiver->metrics.receiving, 0);
+    sr_gauge_set(&receiver->metrics.image_total, 0);
+    sr_gauge_set(&receiver->metrics.image_bytes, 0);
+    return status;
+}
