@@ -7,5 +7,6 @@ strongroom_library(sr_archive
 # What a target has of a cluster: fetched, compared, and put together to a state.
 strongroom_library(sr_restore
     SOURCES fetch.c fetch_all.c parallel.c plan.c plan_base.c plan_check.c plan_clock.c plan_list.c
-        plan_manifests.c plan_signer.c restore_test.c rfc3339.c stage.c verify.c verify_archive.c
+        plan_manifests.c plan_signer.c restore_test.c restore_test_place.c rfc3339.c stage.c
+        verify.c verify_archive.c
     LINK sr_target sr_archive)

@@ -8,39 +8,20 @@
  */
 #include "storage/backup/restore_test.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/tree.h"
+#include "storage/backup/restore_test_internal.h"
 #include "storage/backup/stage.h"
-#include "storage/keys/seal.h"
 
 /* If an archive is pruned after the target was listed, plan again, at most this often. */
 #define PLANS_MAX 3
 #define PAUSE_MS  1000
-/* An archive and its restored state take at least this many times its size. */
-#define ROOM_FACTOR 3
-
-struct testing {
-    const struct sr_restore_test_options *options;
-    struct sr_restore_test_result *tested;
-    struct sr_plan *plan;
-    struct sr_fetch fetch;
-    char fetched[PATH_MAX];
-    char state[PATH_MAX];
-    char keyring_path[PATH_MAX];
-    struct sr_keyring *keyring;
-    uint64_t cluster_id; /* of the scratch state */
-    uint64_t member_id;
-    bool is_known; /* we know which archive the result is about */
-};
 
 static bool is_stopped(const struct testing *testing)
 {
@@ -149,78 +130,6 @@ static int make_plan(struct testing *testing, struct sr_err *err)
     return status == SR_OK ? check_base(testing, err) : status;
 }
 
-/* ---- Room, and a place ---- */
-
-static int check_room(struct testing *testing, struct sr_err *err)
-{
-    const struct sr_restore_test_options *options = testing->options;
-    const struct sr_plan *plan = testing->plan;
-    uint64_t wanted = 0;
-    uint64_t there = 0;
-    int status =
-        sr_fetch_room(&testing->fetch, plan->steps, plan->step_count, &wanted, &there, err);
-    uint64_t restored = (ROOM_FACTOR - 1) * wanted;
-    wanted += restored > options->state_bytes ? restored : options->state_bytes;
-    wanted += options->disk_reserve_bytes;
-    if (status == SR_OK && there < wanted) {
-        return sr_err_set(err, SR_NO_SPACE,
-                          "%" PRIu64 " MiB are free for %s, and a drill takes %" PRIu64
-                          " MiB with what is to stay free",
-                          there >> 20, options->work, wanted >> 20);
-    }
-    return status;
-}
-
-static int make_dir(const char *path, struct sr_err *err)
-{
-    return mkdir(path, S_IRWXU) == 0 || errno == EEXIST
-               ? SR_OK
-               : sr_err_errno(err, SR_IO, errno, "make %s", path);
-}
-
-static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)
-{
-    return snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX
-               ? SR_OK
-               : sr_err_set(err, SR_INVALID, "%s: path is too long", dir);
-}
-
-/* Encrypt the restored state with new keys. They exist only in memory and below @work, wrapped by a
- * key that is forgotten at once. */
-static int make_keyring(struct testing *testing, struct sr_err *err)
-{
-    uint8_t kek[SR_KEY_BYTES];
-    sr_random_bytes(kek, sizeof(kek));
-    sr_random_bytes(&testing->cluster_id, sizeof(testing->cluster_id));
-    sr_random_bytes(&testing->member_id, sizeof(testing->member_id));
-    testing->cluster_id |= 1;
-    testing->member_id |= 1;
-    int status =
-        sr_keyring_create(testing->keyring_path, kek, testing->cluster_id, testing->member_id, err);
-    if (status == SR_OK) {
-        status = sr_keyring_open(testing->keyring_path, kek, testing->cluster_id,
-                                 testing->member_id, &testing->keyring, err);
-    }
-    explicit_bzero(kek, sizeof(kek));
-    return status;
-}
-
-static int make_place(struct testing *testing, struct sr_err *err)
-{
-    const char *work = testing->options->work;
-    int status = SR_OK;
-    if ((status = join_path(testing->fetched, work, "fetched", err)) != SR_OK ||
-        (status = join_path(testing->state, work, "state", err)) != SR_OK ||
-        (status = join_path(testing->keyring_path, work, "keyring", err)) != SR_OK ||
-        (status = sr_copy_remove_slowly(work, testing->options->stop, err)) != SR_OK ||
-        (status = make_dir(work, err)) != SR_OK ||
-        (status = make_dir(testing->fetched, err)) != SR_OK ||
-        (status = make_dir(testing->state, err)) != SR_OK) {
-        return status;
-    }
-    return make_keyring(testing, err);
-}
-
 /* ---- Fetch ---- */
 
 static void on_fetch(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
@@ -232,7 +141,7 @@ static void on_fetch(void *arg, const struct sr_manifest *manifest, uint64_t byt
 
 static int fetch_archives(struct testing *testing, struct sr_err *err)
 {
-    int status = check_room(testing, err);
+    int status = sr_restore_test_check_room(testing, err);
     for (size_t i = 0; status == SR_OK && i < testing->plan->step_count; i++) {
         status = sr_fetch_archive(&testing->fetch, testing->plan->steps[i], err);
     }
@@ -346,7 +255,7 @@ static int conclude(struct testing *testing, int status, struct sr_err *err)
 
 static int run_test(struct testing *testing, struct sr_err *err)
 {
-    int status = make_place(testing, err);
+    int status = sr_restore_test_make_place(testing, err);
     if (status == SR_OK) {
         status = make_plan(testing, err);
     }
