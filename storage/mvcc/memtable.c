@@ -14,14 +14,12 @@
 #include "base/check.h"
 #include "storage/keys/siphash.h"
 #include "storage/mvcc/memtable_arena.h"
+#include "storage/mvcc/memtable_impl.h"
 
-#define HEIGHT_MAX   12 /* a quarter of each level is also in the next: enough for 4^12 entries */
 #define BUCKETS      ((size_t)262144)
 #define BUCKET_BYTES (BUCKETS * sizeof(struct key_slot *))
 /* How many versions of a key are tried one by one before the skiplist is searched. */
 #define WALK_MAX 8
-/* Every so many entries, a mark helps readers to find their place in the log. */
-#define MARK_ENTRIES 16
 
 struct node {
     struct sr_memtable_entry entry;
@@ -33,25 +31,6 @@ struct key_slot {
     struct key_slot *next; /* in its bucket */
     uint64_t hash;
     _Atomic(struct node *) newest;
-};
-
-/* A place in the log. */
-struct mark {
-    const struct mark *previous;
-    struct sr_memtable_entry *entry;
-};
-
-struct sr_memtable_index {
-    struct sr_plain_arena arena;  /* what searches touch: nodes with their names, slots */
-    struct sr_plain_arena values; /* separate, so that the nodes are close together */
-    uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
-    uint64_t random;
-    _Atomic(struct key_slot *) *buckets;
-    struct sr_memtable_entry *log_last;
-    size_t log_size;
-    _Atomic(const struct mark *) newest_mark; /* the oldest one is at the first entry */
-    atomic_int height;
-    _Atomic(struct node *) head[HEIGHT_MAX];
 };
 
 struct sr_memtable *sr_memtable_new(const uint8_t hash_key[16])
@@ -241,39 +220,6 @@ static void slot_publish(struct sr_memtable_index *index, struct key_slot *slot,
     atomic_store_explicit(&index->buckets[hash % BUCKETS], slot, memory_order_release);
 }
 
-static void mark_log(struct sr_memtable_index *index, struct sr_memtable_entry *entry)
-{
-    struct mark *mark = sr_plain_alloc(&index->arena, sizeof(*mark));
-
-    mark->previous = atomic_load_explicit(&index->newest_mark, memory_order_relaxed);
-    mark->entry = entry;
-    atomic_store_explicit(&index->newest_mark, mark, memory_order_release);
-}
-
-/* Whether @entry comes before (@revision, @sub). */
-static bool is_before(const struct sr_memtable_entry *entry, int64_t revision, uint32_t sub)
-{
-    const struct sr_version *version = &entry->version;
-
-    return version->mod_revision < revision ||
-           (version->mod_revision == revision && version->sub < sub);
-}
-
-static void log_append(struct sr_memtable_index *index, struct node *node)
-{
-    struct sr_memtable_entry *entry = &node->entry;
-    struct sr_memtable_entry *last = index->log_last;
-
-    if (last != NULL) {
-        sr_check(is_before(last, entry->version.mod_revision, entry->version.sub));
-        atomic_store_explicit(&last->log_next, entry, memory_order_release);
-    }
-    index->log_last = entry;
-    if (index->log_size++ % MARK_ENTRIES == 0) {
-        mark_log(index, entry);
-    }
-}
-
 static void count(struct sr_memtable *memtable, size_t entries)
 {
     const struct sr_memtable_index *index = memtable->index;
@@ -308,7 +254,7 @@ static void add_entry(struct sr_memtable *memtable, struct sr_bytes key, struct 
     (void)node_seek(index, key, version->mod_revision, links);
     node_link(index, node, height, links);
     slot_publish(index, slot, hash, node);
-    log_append(index, node);
+    sr_memtable_log_append(index, &node->entry);
     count(memtable, 1);
 }
 
@@ -407,23 +353,4 @@ const struct sr_memtable_entry *sr_memtable_next(const struct sr_memtable_entry 
     const struct node *next = atomic_load_explicit(&node->next[0], memory_order_acquire);
 
     return next == NULL ? NULL : &next->entry;
-}
-
-const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtable,
-                                                int64_t revision, uint32_t sub)
-{
-    const struct mark *mark =
-        atomic_load_explicit(&memtable->index->newest_mark, memory_order_acquire);
-    const struct sr_memtable_entry *entry;
-
-    if (mark == NULL) {
-        return NULL;
-    }
-    while (mark->previous != NULL && !is_before(mark->entry, revision, sub)) {
-        mark = mark->previous;
-    }
-    for (entry = mark->entry; entry != NULL && is_before(entry, revision, sub);) {
-        entry = sr_memtable_log_next(entry);
-    }
-    return entry;
 }
