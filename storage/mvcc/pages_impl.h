@@ -88,4 +88,11 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
 int sr_page_read_big(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
                      uint64_t *ret_pages, struct sr_err *err);
 
+/* ---- pages_walk.c ---- */
+
+/* Check all pages of @tree, mark them as used, and show its entries to @visitor. Errors call the
+ * tree @name. */
+int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree,
+                      const struct sr_pages_visitor *visitor, const char *name, struct sr_err *err);
+
 #endif
