@@ -15,15 +15,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/raftlog/internal.h"
+#include "storage/raftlog/listing.h"
 
 #define SEGMENT_BYTES_DEFAULT ((size_t)16 * 1024 * 1024)
 #define SEGMENT_BYTES_MIN     ((size_t)4096)
@@ -31,15 +30,6 @@
 #define SEGMENT_BYTES_SPARE ((size_t)128 * 1024)
 /* A segment with less unused space than this is not trimmed. */
 #define WASTE_BYTES_MAX ((uint64_t)64 * 1024)
-
-/* What is in the directory. */
-struct listing {
-    uint64_t *numbers; /* of segments, ascending */
-    size_t count;
-    size_t capacity;
-    bool metadata;
-    bool temporary;
-};
 
 /* What the checks found. */
 struct found {
@@ -49,68 +39,6 @@ struct found {
     uint64_t term_max;
     uint64_t segment_bytes; /* of all files */
 };
-
-/* ---- The directory ---- */
-
-static bool parse_name(const char *name, uint64_t *ret)
-{
-    char again[SR_RAFTLOG_NAME_BYTES];
-    uint64_t number = strtoull(name, NULL, 16);
-    sr_raftlog_segment_name(number, again);
-    *ret = number;
-    return number != 0 && strcmp(name, again) == 0;
-}
-
-static void add_name(struct listing *listing, const char *name)
-{
-    uint64_t number = 0;
-    listing->metadata |= strcmp(name, "manifest") == 0;
-    listing->temporary |= strcmp(name, "manifest.tmp") == 0;
-    if (!parse_name(name, &number)) {
-        return;
-    }
-    if (listing->count == listing->capacity) {
-        listing->capacity = listing->capacity == 0 ? 16 : listing->capacity * 2;
-        listing->numbers =
-            sr_realloc(listing->numbers, listing->capacity * sizeof(*listing->numbers));
-    }
-    listing->numbers[listing->count++] = number;
-}
-
-static int compare_numbers(const void *a, const void *b)
-{
-    const uint64_t *x = a;
-    const uint64_t *y = b;
-    return (*x > *y) - (*x < *y);
-}
-
-static int list_directory(struct sr_raftlog *log, struct listing *ret, struct sr_err *err)
-{
-    int fd = openat(log->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    if (dir == NULL) {
-        int status = sr_err_errno(err, SR_IO, errno, "list the directory");
-        if (fd >= 0) {
-            close(fd);
-        }
-        return status;
-    }
-    struct dirent *entry;
-    errno = 0;
-    while ((entry = readdir(dir)) != NULL) {
-        add_name(ret, entry->d_name);
-        errno = 0;
-    }
-    int failed = errno;
-    closedir(dir);
-    if (failed != 0) {
-        return sr_err_errno(err, SR_IO, failed, "list the directory");
-    }
-    if (ret->count > 0) {
-        qsort(ret->numbers, ret->count, sizeof(*ret->numbers), compare_numbers);
-    }
-    return SR_OK;
-}
 
 /* ---- Checking ---- */
 
@@ -152,7 +80,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
 }
 
 /* Files that the vote file does not know. */
-static int check_strangers(struct sr_raftlog *log, const struct listing *listing,
+static int check_strangers(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                            struct sr_err *err)
 {
     for (size_t i = 0; i < listing->count; i++) {
@@ -171,8 +99,8 @@ static int check_strangers(struct sr_raftlog *log, const struct listing *listing
     return SR_OK;
 }
 
-static int check_all(struct sr_raftlog *log, const struct listing *listing, struct found *found,
-                     struct sr_err *err)
+static int check_all(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
+                     struct found *found, struct sr_err *err)
 {
     const struct sr_raftlog_vote *vote = &log->vote;
     int status = sr_raftlog_vote_load(log, &found->vote, err);
@@ -199,7 +127,7 @@ static int check_all(struct sr_raftlog *log, const struct listing *listing, stru
 
 /* ---- Beginning ---- */
 
-static int delete_strangers(struct sr_raftlog *log, const struct listing *listing,
+static int delete_strangers(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                             struct sr_err *err)
 {
     int status = SR_OK;
@@ -269,7 +197,7 @@ static void trim(struct sr_raftlog *log, uint64_t number, const struct sr_raftlo
     close(fd);
 }
 
-static int begin_log(struct sr_raftlog *log, const struct listing *listing,
+static int begin_log(struct sr_raftlog *log, const struct sr_raftlog_listing *listing,
                      const struct found *found, struct sr_err *err)
 {
     uint64_t newest = log->vote.newest;
@@ -363,13 +291,13 @@ static int open_directory(struct sr_raftlog *log, struct sr_err *err)
 int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog **ret,
                     struct sr_raftlog_state *ret_state, struct sr_err *err)
 {
-    struct listing listing = {0};
+    struct sr_raftlog_listing listing = {0};
     struct found found = {0};
     struct sr_raftlog *log = new_log(options);
 
     int status = open_directory(log, err);
     if (status == SR_OK) {
-        status = list_directory(log, &listing, err);
+        status = sr_raftlog_list(log, &listing, err);
     }
     if (status == SR_OK) {
         status = check_all(log, &listing, &found, err);
