@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The inside of a reader of changes: the range that it reads, and how far it is.
+ */
+#ifndef SR_STORAGE_SNAPSHOT_CHANGES_READER_IMPL_H
+#define SR_STORAGE_SNAPSHOT_CHANGES_READER_IMPL_H
+
+#include "storage/mvcc/store_internal.h"
+#include "storage/snapshot/changes_format.h"
+#include "storage/snapshot/format.h"
+
+enum step {
+    STEP_HEADER,
+    STEP_LEASES,
+    STEP_MARK,
+    STEP_VERSIONS,
+    STEP_REQUESTS,
+    STEP_TRAILER,
+    STEP_END
+};
+
+struct sr_changes_reader {
+    struct sr_store *store;
+    uint64_t cluster_id; /* that the header says */
+    struct sr_pin pin;
+    bool pinned;
+    struct sr_changes_info info;
+    struct sr_archive_mark *marks; /* the last one is of the point */
+    size_t mark_count;
+    size_t mark; /* the one that is worked on */
+    uint64_t request_end;
+    enum step step;
+    bool has_since;       /* see struct sr_changes_header */
+    struct sr_buf leases; /* struct sr_lease of each; all are read at the beginning */
+    size_t lease;         /* the next one */
+    bool exhausted;       /* there are no more versions up to the mark */
+    struct sr_snapshot_position position;
+    struct sr_buf chunk;
+};
+
+#endif

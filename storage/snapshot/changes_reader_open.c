@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Opens and closes a reader of changes. Opening fixes where the stream ends, pins the history that
+ * it needs, and chooses its marks. changes_reader.c makes the chunks.
+ */
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/level.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/snapshot/changes_reader_impl.h"
+#include "storage/snapshot/leases.h"
+#include "storage/snapshot/requests.h"
+#include "storage/state/cluster_record.h"
+
+/* A compaction only removes versions that are older than its target revision and not newer than the
+ * last event that it has looked at. */
+static bool is_complete_after(const struct sr_compaction *compaction, int64_t since)
+{
+    int64_t looked_at = compaction->cursor_rev - (compaction->cursor_sub == 0);
+
+    return compaction->target - 1 <= since || looked_at <= since;
+}
+
+static int take_point(struct sr_changes_reader *reader, struct sr_view *view, int64_t until_max,
+                      struct sr_err *err)
+{
+    struct sr_changes_info *info = &reader->info;
+    uint8_t packed[SR_STATE_BYTES];
+    struct sr_compaction compaction;
+    struct sr_state state;
+    int64_t indexed;
+    int status =
+        sr_meta_get_sealed(&view->decryptor, view->txn, "state", packed, sizeof(packed), err);
+
+    if (status == SR_OK) {
+        status = sr_state_unpack(packed, &state, &compaction, &indexed, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    if (info->since > state.revision && state.applied_index > 0) {
+        return sr_err_set(err, SR_INVALID, "revision %lld is not there yet: the last one is %lld",
+                          (long long)info->since, (long long)state.revision);
+    }
+    if (info->since >= state.revision || state.applied_index == 0) {
+        return sr_err_set(err, SR_NOT_FOUND, "nothing changed since");
+    }
+    if (!is_complete_after(&compaction, info->since)) {
+        return sr_err_set(err, SR_REFUSED,
+                          "a compaction to revision %lld has removed some of it: only a full "
+                          "archive has it all",
+                          (long long)compaction.target);
+    }
+    info->until = until_max > 0 && until_max < state.revision ? until_max : state.revision;
+    info->index = state.applied_index;
+    info->term = state.term;
+    info->at_point = info->until == state.revision;
+    info->compact_revision =
+        state.compact_revision < info->until ? state.compact_revision : info->until;
+    if (info->at_point) {
+        memcpy(info->state_hash, state.hash, sizeof(info->state_hash));
+    }
+    return SR_OK;
+}
+
+/* Keep the marks within the range and add one for its end. The store had reached the end by now, or
+ * by the first mark at or after it. */
+static void take_marks(struct sr_changes_reader *reader, const struct sr_archive_mark *marks,
+                       size_t count, uint64_t time_ms)
+{
+    struct sr_archive_mark last = {.revision = reader->info.since};
+
+    reader->marks = sr_calloc(count + 1, sizeof(*marks));
+    for (size_t i = 0; i < count; i++) {
+        if (marks[i].revision <= last.revision || marks[i].time_ms < last.time_ms) {
+            continue;
+        }
+        if (marks[i].revision >= reader->info.until) {
+            time_ms = marks[i].time_ms < time_ms ? marks[i].time_ms : time_ms;
+            break;
+        }
+        last = marks[i];
+        reader->marks[reader->mark_count++] = last;
+    }
+    last.revision = reader->info.until;
+    last.time_ms = time_ms > last.time_ms ? time_ms : last.time_ms;
+    reader->marks[reader->mark_count++] = last;
+}
+
+/* Whether every member supports feature level @level. Without a cluster record only this node reads
+ * the stream. */
+static bool acts_at(struct sr_store *store, unsigned level)
+{
+    struct sr_part *cluster = sr_part_published(store, SR_PART_CLUSTER);
+    bool does = cluster == NULL || cluster->facts[SR_CLUSTER_LEVEL] >= level;
+    sr_part_unref(cluster);
+    return does;
+}
+
+int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_max,
+                           const struct sr_archive_mark *marks, size_t mark_count, uint64_t time_ms,
+                           struct sr_changes_reader **ret, struct sr_err *err)
+{
+    struct sr_changes_reader *reader = sr_zalloc(sizeof(*reader));
+    struct sr_changes_info *info = &reader->info;
+    struct sr_view *view = NULL;
+    int status;
+
+    reader->store = store;
+    reader->cluster_id = store->options.cluster_id;
+    info->since = since > 0 ? since : 0;
+    status = sr_pin_begin(store, &reader->pin, err);
+    reader->pinned = status == SR_OK;
+    if (status == SR_OK) {
+        status = sr_view_open(store, &view, err);
+    }
+    if (status == SR_OK) {
+        status = take_point(reader, view, until_max, err);
+    }
+    if (status == SR_OK) {
+        reader->has_since = acts_at(store, SR_FEATURE_LEVEL_TRUST);
+        status =
+            sr_snapshot_requests_find(store, view, info->since + !reader->has_since, info->until,
+                                      &reader->position.request, &reader->request_end, err);
+    }
+    if (status == SR_OK) {
+        status = sr_snapshot_leases_read_since(view, info->since, &reader->leases, err);
+    }
+    sr_view_close(view);
+    if (status != SR_OK) {
+        sr_changes_reader_close(reader);
+        return sr_err_prefix(err, "read changes since revision %lld", (long long)since);
+    }
+    take_marks(reader, marks, mark_count, time_ms);
+    reader->position.revision = info->since + 1;
+    *ret = reader;
+    return SR_OK;
+}
+
+void sr_changes_reader_close(struct sr_changes_reader *reader)
+{
+    if (reader == NULL) {
+        return;
+    }
+    if (reader->pinned) {
+        sr_pin_end(reader->store, &reader->pin);
+    }
+    sr_buf_wipe(&reader->chunk);
+    sr_buf_close(&reader->leases);
+    sr_free(reader->marks);
+    sr_free(reader);
+}
+
+void sr_changes_reader_name(struct sr_changes_reader *reader, uint64_t cluster_id)
+{
+    sr_check(reader->step == STEP_HEADER);
+    reader->cluster_id = cluster_id;
+}
+
+void sr_changes_reader_info(const struct sr_changes_reader *reader, struct sr_changes_info *ret)
+{
+    *ret = reader->info;
+}
