@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Opens, positions and closes a snapshot reader. Opening fixes the point of the snapshot, pins it,
+ * and makes the header. reader.c makes the chunks.
+ */
+#include <string.h>
+
+#include "base/alloc.h"
+#include "storage/snapshot/format.h"
+#include "storage/snapshot/leases.h"
+#include "storage/snapshot/reader_impl.h"
+#include "storage/snapshot/requests.h"
+#include "storage/state/parts.h"
+
+/* Load the parts of the state at the point, and their secrets. */
+struct parts {
+    struct sr_buf packed[SR_PARTS];
+    struct sr_buf secret[SR_PARTS];
+};
+
+static int read_parts(const struct sr_snapshot_reader *reader, struct sr_view *view,
+                      struct parts *ret, struct sr_err *err)
+{
+    int status = SR_OK;
+    for (size_t id = 0; status == SR_OK && id < SR_PARTS; id++) {
+        const struct sr_part_row *row = &sr_part_rows[id];
+        if (!reader->bare || !row->stays) {
+            status = sr_part_read(row, &view->decryptor, view->txn, &ret->packed[id],
+                                  &ret->secret[id], err);
+        }
+    }
+    return status;
+}
+
+static void close_parts(struct parts *parts)
+{
+    for (size_t id = 0; id < SR_PARTS; id++) {
+        sr_buf_close(&parts->packed[id]);
+        sr_buf_wipe(&parts->secret[id]);
+    }
+}
+
+static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
+{
+    struct parts parts = {0};
+    int status = read_parts(reader, view, &parts, err);
+    if (status == SR_OK) {
+        status = sr_snapshot_requests_kept(reader->store, view, &reader->state.requests,
+                                           &reader->request_first, &reader->request_count, err);
+    }
+    if (status == SR_OK) {
+        status = sr_snapshot_leases_read(view, reader->state.leases_granted, &reader->leases, err);
+    }
+    if (status == SR_OK) {
+        struct sr_snapshot_header header = {.cluster_id = reader->cluster_id,
+                                            .state = reader->state,
+                                            .request_first = reader->request_first,
+                                            .request_count = reader->request_count,
+                                            .lease_count =
+                                                reader->leases.size / sizeof(struct sr_lease)};
+        for (size_t id = 0; id < SR_PARTS; id++) {
+            header.parts[id] =
+                (struct sr_snapshot_part){{parts.packed[id].data, parts.packed[id].size},
+                                          {parts.secret[id].data, parts.secret[id].size}};
+        }
+        sr_snapshot_header_pack(&header, &reader->header);
+        status = sr_snapshot_id((struct sr_bytes){reader->header.data, reader->header.size},
+                                reader->info.id, err);
+    }
+    close_parts(&parts);
+    return status;
+}
+
+/* The progress of compaction is stored beside the state. */
+static int take_point(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
+{
+    struct sr_compaction compaction;
+    int64_t indexed;
+    int status =
+        sr_state_read(&view->decryptor, view->txn, &reader->state, &compaction, &indexed, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    if (reader->state.applied_index == 0) {
+        return sr_err_set(err, SR_NOT_FOUND, "nothing was stored yet");
+    }
+    reader->compacted = compaction.target == reader->state.compact_revision &&
+                        !sr_compaction_is_pending(&compaction);
+    status = make_header(reader, view, err);
+    reader->position.request = reader->request_first;
+    reader->info.index = reader->state.applied_index;
+    reader->info.term = reader->state.term;
+    reader->info.revision = reader->state.revision;
+    reader->info.bytes = (uint64_t)sr_gauge_read(&reader->store->metrics.in_use_bytes);
+    return status;
+}
+
+static int reader_open(struct sr_store *store, uint64_t cluster_id, bool bare,
+                       struct sr_snapshot_reader **ret, struct sr_err *err)
+{
+    struct sr_snapshot_reader *reader = sr_zalloc(sizeof(*reader));
+    struct sr_view *view = NULL;
+    int status;
+
+    reader->store = store;
+    reader->bare = bare;
+    reader->cluster_id = cluster_id;
+    status = sr_pin_begin(store, &reader->pin, err);
+    reader->pinned = status == SR_OK;
+    if (status == SR_OK) {
+        status = sr_view_open(store, &view, err);
+    }
+    if (status == SR_OK) {
+        status = take_point(reader, view, err);
+    }
+    sr_view_close(view);
+    if (status != SR_OK) {
+        sr_snapshot_reader_close(reader);
+        return sr_err_prefix(err, "begin an image");
+    }
+    *ret = reader;
+    return SR_OK;
+}
+
+int sr_snapshot_reader_open(struct sr_store *store, struct sr_snapshot_reader **ret,
+                            struct sr_err *err)
+{
+    return reader_open(store, store->options.cluster_id, false, ret, err);
+}
+
+int sr_snapshot_reader_open_bare(struct sr_store *store, uint64_t cluster_id,
+                                 struct sr_snapshot_reader **ret, struct sr_err *err)
+{
+    return reader_open(store, cluster_id, true, ret, err);
+}
+
+void sr_snapshot_reader_close(struct sr_snapshot_reader *reader)
+{
+    if (reader == NULL) {
+        return;
+    }
+    if (reader->pinned) {
+        sr_pin_end(reader->store, &reader->pin);
+    }
+    sr_buf_wipe(&reader->chunk);
+    sr_buf_wipe(&reader->header);
+    sr_buf_close(&reader->leases);
+    sr_free(reader);
+}
+
+void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_snapshot_info *ret)
+{
+    *ret = reader->info;
+}
+
+int sr_snapshot_reader_seek(struct sr_snapshot_reader *reader,
+                            const struct sr_snapshot_position *position, struct sr_err *err)
+{
+    if (position->chunk == 0) {
+        reader->position = (struct sr_snapshot_position){.request = reader->request_first};
+        return SR_OK;
+    }
+    /* Check the position, because it comes from another node. A request that does not exist would
+     * later look like damage to this store. */
+    if (memcmp(position->id, reader->info.id, SR_SNAPSHOT_ID_BYTES) != 0 ||
+        position->requests > reader->request_count ||
+        position->request != reader->request_first + position->requests) {
+        return sr_err_set(err, SR_NOT_FOUND, "the position is in another image");
+    }
+    reader->position = *position;
+    return SR_OK;
+}
