@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What applying an entry (apply.c) shares with executing its commands (execute.c).
+ */
+#ifndef SR_STORAGE_STATE_APPLY_INTERNAL_H
+#define SR_STORAGE_STATE_APPLY_INTERNAL_H
+
+#include "base/alloc.h"
+#include "proto/command.h"
+#include "storage/mvcc/store_internal.h"
+
+/* What the apply thread keeps between entries. */
+struct sr_applying {
+    struct sr_arena arena; /* one command, unpacked */
+    struct sr_statehash *hash;
+    struct sr_access *access;    /* who may do what, at this point of the log */
+    struct sr_outcome *outcomes; /* wanted ones of the entry, until it is visible */
+    size_t outcome_count;
+    size_t outcome_capacity;
+    size_t body_bytes; /* of all of them */
+};
+
+/* ---- execute.c ---- */
+
+/* Execute @command, or find its first answer, and fill @outcome. @wanted: somebody on this node
+ * waits for it. A refusal is in @outcome; any status but SR_OK must fail the store. */
+int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
+                    struct sr_outcome *outcome, struct sr_err *err);
+
+#endif

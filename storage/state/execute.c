@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Executes one command of a log entry, if its caller may, and unless its request id has an answer
+ * already. Each operation has its case here. The rules of apply.c hold: no clock, no chance, and
+ * the same state on every node.
+ */
+#include "base/check.h"
+#include "proto/command.h"
+#include "proto/limits.h"
+#include "proto/validate.h"
+#include "storage/mvcc/request_ids.h"
+#include "storage/state/apply_internal.h"
+#include "storage/state/backup_record.h"
+#include "storage/state/cluster_record.h"
+#include "storage/state/lease.h"
+#include "storage/state/lease_access.h"
+#include "storage/state/revision.h"
+#include "storage/state/txn.h"
+#include "storage/state/users_record.h"
+
+static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
+                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    *ret_error = sr_validate_put(request);
+    struct sr_lease lease;
+    if (*ret_error == SR_API_NONE && request->lease != 0 &&
+        !sr_lease_find(change->store, request->lease, &lease)) {
+        *ret_error = SR_API_LEASE_NOT_FOUND; /* checked before the key, as in etcd */
+    }
+    if (*ret_error == SR_API_NONE && (request->ignore_value || request->ignore_lease)) {
+        struct sr_version version;
+        int status =
+            sr_range_get(change->view, sr_bytes_from(request->key), INT64_MAX, &version, err);
+        if (status == SR_NOT_FOUND) {
+            *ret_error = SR_API_KEY_NOT_FOUND;
+        } else if (status != SR_OK) {
+            return status;
+        }
+    }
+    return *ret_error == SR_API_NONE ? sr_change_put(change, request, reply, err) : SR_OK;
+}
+
+static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
+                            const Etcdserverpb__CompactionRequest *request,
+                            enum sr_api_error *ret_error, struct sr_err *err)
+{
+    *ret_error = sr_validate_compaction(request);
+    if (*ret_error == SR_API_NONE && request->revision <= store->apply.compact_revision) {
+        *ret_error = SR_API_COMPACTED;
+    } else if (*ret_error == SR_API_NONE && request->revision > store->apply.revision) {
+        *ret_error = SR_API_FUTURE_REVISION;
+    }
+    if (*ret_error != SR_API_NONE) {
+        return SR_OK;
+    }
+    store->apply.compact_revision = request->revision;
+    sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
+    sr_statehash_compaction(hash, request->revision);
+    return sr_statehash_end(hash, store->apply.hash, err);
+}
+
+/* Execute @command. Sets error and revision of @outcome and writes @reply. Fails only if the store
+ * fails, or with SR_FORMAT for an operation that this version does not know. */
+static int execute(struct sr_store *store, const Strongroom__Command *command,
+                   struct sr_outcome *outcome, struct sr_reply *reply, struct sr_err *err)
+{
+    struct sr_change change = sr_change_begin(store, store->applying->hash);
+    int status = SR_OK;
+    switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_PUT:
+        status = apply_put(&change, command->put, reply, &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
+        outcome->error = sr_validate_delete_range(command->delete_range);
+        if (outcome->error == SR_API_NONE) {
+            status = sr_change_delete_range(&change, command->delete_range, reply, err);
+        }
+        break;
+    case STRONGROOM__COMMAND__OPERATION_TXN:
+        outcome->error = sr_validate_txn(command->txn);
+        if (outcome->error == SR_API_NONE) {
+            status = sr_txn_execute(&change, command->txn, command->txn_work_max, reply,
+                                    &outcome->error, err);
+        }
+        sr_count(&store->metrics.txns, 1);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_COMPACTION:
+        status = apply_compaction(store, store->applying->hash, command->compaction,
+                                  &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_CLUSTER:
+        status = sr_cluster_apply(store, store->applying->hash, command->cluster, reply,
+                                  &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_OFFSITE:
+        status =
+            sr_backup_apply(store, store->applying->hash, command->offsite, &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_LEASE:
+        status =
+            sr_lease_apply(&change, command->lease, outcome->term, reply, &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_AUTH:
+        status = sr_users_apply(store, store->applying->hash, command->auth, command->wall_ms,
+                                &outcome->error, err);
+        break;
+    default:
+        return sr_err_set(err, SR_FORMAT, "an operation that this version does not know");
+    }
+    if (status == SR_OK) {
+        status = sr_change_end(&change, err);
+    }
+    outcome->revision = store->apply.revision;
+    return status;
+}
+
+/* How large an answer may become. If nobody waits for it, it is built only to be remembered. With
+ * @wanted, it may use what the other answers of this entry leave. The limit must never decide what
+ * is remembered, as it differs between nodes. So it is at least twice the size that can be
+ * remembered: an answer is a little larger while it is being built. */
+static size_t body_limit(const struct sr_applying *applying, bool wanted)
+{
+    const size_t least = (size_t)2 * SR_REMEMBERED_ANSWER_BYTES_MAX;
+    const size_t most = SR_RESPONSE_BYTES_MAX;
+    size_t left = most > applying->body_bytes ? most - applying->body_bytes : 0;
+    return wanted && left > least ? left : least;
+}
+
+/* The node that took the command has asked the same. But permissions may have changed since then:
+ * nothing succeeds after the change that took its permission, not even a remembered answer. */
+static int check_caller(struct sr_store *store, const Strongroom__Command *command,
+                        enum sr_api_error *ret_error, struct sr_err *err)
+{
+    const struct sr_part *users = store->parts[SR_PART_USERS];
+    struct sr_access *access = store->applying->access;
+    if (users == NULL || users->facts[SR_USERS_ENABLED] == 0) {
+        return SR_OK;
+    }
+    (void)sr_access_take(access, store->parts[SR_PART_USERS], NULL);
+    *ret_error = sr_access_refuses(access, command);
+    return *ret_error == SR_API_NONE ? sr_lease_access(store, access, command, ret_error, err)
+                                     : SR_OK;
+}
+
+int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
+                    struct sr_outcome *outcome, struct sr_err *err)
+{
+    bool has_id = command->request_id.len > 0;
+    struct sr_request_name name;
+    int checked = check_caller(store, command, &outcome->error, err);
+    if (checked != SR_OK || outcome->error != SR_API_NONE) {
+        outcome->revision = store->apply.revision;
+        return checked;
+    }
+    if (has_id) {
+        int status = sr_request_name(command, &name, err);
+        if (status == SR_OK) {
+            status = sr_requests_find(store, &name, outcome, err);
+        }
+        if (status != SR_NOT_FOUND) {
+            return status;
+        }
+    }
+    outcome->error = sr_cluster_refuses(store, command);
+    if (outcome->error == SR_API_NONE && has_id && sr_requests_are_full(store)) {
+        outcome->error = SR_API_TOO_MANY_REQUESTS;
+    }
+    if (outcome->error != SR_API_NONE) {
+        outcome->revision = store->apply.revision;
+        return SR_OK; /* not remembered: without the alarm, the same request may succeed */
+    }
+    struct sr_reply reply = {.wanted = wanted || has_id,
+                             .limit = body_limit(store->applying, wanted)};
+    int64_t before = store->apply.revision;
+    int status = execute(store, command, outcome, &reply, err);
+    sr_check(store->apply.revision - before <= 1);
+    if (status == SR_OK && outcome->error == SR_API_NONE) {
+        (void)sr_reply_fits(&reply);
+        outcome->body = reply.buf;
+        reply.buf = (struct sr_buf){0};
+    }
+    sr_buf_close(&reply.buf);
+    /* When the members have changed meanwhile, the request is sent again, maybe with the same id.
+     * So this outcome is not remembered. */
+    if (status == SR_OK && has_id && outcome->error != SR_API_CLUSTER_CHANGED) {
+        sr_requests_remember(store, &name, outcome, reply.too_large);
+    }
+    if (status == SR_OK && reply.too_large) {
+        outcome->error =
+            outcome->revision > before ? SR_API_ANSWER_FORGOTTEN : SR_API_RESPONSE_TOO_LARGE;
+    }
+    return status;
+}
