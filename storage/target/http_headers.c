@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads the status line and the headers of an answer into struct sr_http_answer. The server may
+ * send anything, so each value is cut to the size of its field.
+ */
+#include "storage/target/http_headers.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include "storage/target/http.h"
+
+/* Copy the value of @line, trimmed and cut to @size. False: it is not header @name. */
+static bool take_header(const char *line, size_t line_size, const char *name, char *out,
+                        size_t size)
+{
+    size_t at = strlen(name);
+    if (line_size <= at || strncasecmp(line, name, at) != 0 || line[at] != ':') {
+        return false;
+    }
+    for (at++; at < line_size && (line[at] == ' ' || line[at] == '\t');) {
+        at++;
+    }
+    while (line_size > at && strchr("\r\n \t", line[line_size - 1]) != NULL) {
+        line_size--;
+    }
+    size_t used = line_size - at < size - 1 ? line_size - at : size - 1;
+    memcpy(out, line + at, used);
+    out[used] = 0;
+    return true;
+}
+
+/* Read the number at *text, and move *text behind it. False: there is none. */
+static bool take_number(const char **text, uint64_t *ret)
+{
+    char *end = NULL;
+    if (**text < '0' || **text > '9') {
+        return false;
+    }
+    errno = 0;
+    *ret = strtoull(*text, &end, 10);
+    *text = end;
+    return errno == 0;
+}
+
+/* "bytes BEGIN-END/TOTAL" */
+static bool take_range(const char *text, uint64_t *ret_begin, uint64_t *ret_total)
+{
+    uint64_t end = 0;
+    if (strncmp(text, "bytes ", 6) != 0) {
+        return false;
+    }
+    text += 6;
+    return take_number(&text, ret_begin) && *text++ == '-' && take_number(&text, &end) &&
+           *text++ == '/' && take_number(&text, ret_total);
+}
+
+static uint64_t time_of(const char *text)
+{
+    struct tm when = {0};
+    if (strptime(text, "%a, %d %b %Y %H:%M:%S GMT", &when) == NULL) {
+        memset(&when, 0, sizeof(when));
+        if (strptime(text, "%Y-%m-%dT%H:%M:%S", &when) == NULL) {
+            return 0;
+        }
+    }
+    return (uint64_t)timegm(&when) * 1000;
+}
+
+/* The region goes into logs, so a server must not put arbitrary text there. */
+static void clean_region(char *region)
+{
+    if (region[strspn(region,
+                      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")] != 0) {
+        region[0] = 0;
+    }
+}
+
+static void take_value(struct sr_http_answer *answer, const char *line, size_t size)
+{
+    char value[SR_HTTP_VALUE_MAX];
+    const char *text = value;
+    uint64_t begin = 0, number = 0;
+    if (take_header(line, size, "etag", answer->etag, sizeof(answer->etag)) ||
+        take_header(line, size, "x-amz-version-id", answer->version, sizeof(answer->version))) {
+        return;
+    }
+    if (take_header(line, size, "x-amz-bucket-region", answer->region, sizeof(answer->region))) {
+        clean_region(answer->region);
+        return;
+    }
+    if (take_header(line, size, "content-length", value, sizeof(value))) {
+        answer->has_length = take_number(&text, &answer->length);
+    } else if (take_header(line, size, "content-range", value, sizeof(value))) {
+        if (take_range(value, &begin, &number)) {
+            answer->range_begin = begin;
+            answer->range_total = number;
+        }
+    } else if (take_header(line, size, "retry-after", value, sizeof(value))) {
+        /* A date: our own patience will do. */
+        bool is_number = take_number(&text, &number) && number <= UINT_MAX;
+        answer->retry_after_s = is_number ? (unsigned)number : 0;
+    } else if (take_header(line, size, "date", value, sizeof(value))) {
+        answer->date_ms = time_of(value);
+    } else if (take_header(line, size, "last-modified", value, sizeof(value))) {
+        answer->modified_ms = time_of(value);
+    } else if (take_header(line, size, "x-amz-object-lock-retain-until-date", value,
+                           sizeof(value))) {
+        answer->retain_until_ms = time_of(value);
+    } else if (take_header(line, size, "x-amz-object-lock-legal-hold", value, sizeof(value))) {
+        answer->object_lock_held = strcasecmp(value, "ON") == 0;
+    }
+}
+
+/* A new status line begins a new answer; the one before was 100 Continue. */
+void sr_http_answer_clear(struct sr_http_answer *answer)
+{
+    struct sr_buf body = answer->body;
+    sr_buf_clear(&body);
+    memset(answer, 0, sizeof(*answer));
+    answer->body = body;
+}
+
+/* "HTTP/1.1 200 OK"; @line does not end with a 0. 0: that is none. */
+static long status_of(const char *line, size_t size)
+{
+    const char *space = memchr(line, ' ', size);
+    long status = 0;
+    for (const char *at = space; at != NULL && ++at < line + size && at <= space + 3;) {
+        if (*at < '0' || *at > '9') {
+            return 0;
+        }
+        status = 10 * status + (*at - '0');
+    }
+    return status;
+}
+
+size_t sr_http_on_header(char *line, size_t one, size_t size, void *arg)
+{
+    struct sr_http_exchange *exchange = arg;
+    size *= one;
+    if (size >= 5 && strncmp(line, "HTTP/", 5) == 0) {
+        sr_http_answer_clear(&exchange->answer);
+        exchange->answer.status = status_of(line, size);
+        if (exchange->answer.status == 0) {
+            return 0;
+        }
+    } else {
+        take_value(&exchange->answer, line, size);
+    }
+    return size;
+}
