@@ -7,8 +7,8 @@
  *
  * All methods pass here before they run, by the flags in the table of api.c. A refusal counts only
  * if this node is up to date: it may not have heard yet of a login, or of a new permission. Reads
- * are checked again when they begin, and commands when they are applied (storage/state/apply.c). So
- * nothing succeeds after the change that took its permission.
+ * are checked again when they begin, and commands when they are applied (storage/state/execute.c).
+ * So nothing succeeds after the change that took its permission.
  *
  * cluster.administrators and the role root go together like this. If the list has names, it alone
  * says who may change the cluster, by certificate. If it is empty, that takes the role root as soon
