@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Encodes and decodes base64: three bytes are four digits of six bits each.
+ */
 #include "base/base64.h"
 
 void sr_base64_encode(struct sr_bytes bytes, struct sr_buf *out)

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Compares byte strings, grows buffers, and reads through cursors. A cursor checks each read
+ * against the end of its bytes.
+ */
 #include "base/buf.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the text of an error within its fixed size, and names status codes. A failed sr_check ends
+ * the process here.
+ */
 #include "base/err.h"
 
 #include <errno.h>

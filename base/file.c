@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads and writes files, and syncs them and their directories. A file is replaced by a rename, so
+ * a crash leaves the old one or the new one.
+ */
 #include "base/file.h"
 
 #include <errno.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Appends JSON to a buffer. Each value first writes the comma and the name that it needs, and texts
+ * are escaped.
+ */
 #include "base/json.h"
 
 #include <inttypes.h>

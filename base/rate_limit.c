@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Counts the bytes that time has earned and that senders have taken. A sender that is ahead of the
+ * rate waits.
+ */
 #include "base/rate_limit.h"
 
 #include "base/check.h"

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Each secret has whole pages of its own, since the kernel locks memory and leaves it out of dumps
+ * by the page. If it cannot be locked, that is logged and the node goes on.
+ */
 #include "base/secret.h"
 
 #include <string.h>

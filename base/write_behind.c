@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Asks the kernel to write a growing file range by range. That limits its dirty pages, but does not
+ * replace the sync at the end.
+ */
 #include "base/write_behind.h"
 
 #include <errno.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Turns the configuration into the options of the store and the Raft log, and opens both. It also
+ * checks the node's feature level against the state.
+ */
 #include "node/storage.h"
 
 #include <inttypes.h>

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes a batch command by command, and reads one the same way. batch.h has the format.
+ */
 #include "proto/batch.h"
 
 #include "base/check.h"

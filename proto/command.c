@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Packs and unpacks commands. A command that unpacks may still lack something that apply needs, so
+ * that is checked, too.
+ */
 #include "proto/command.h"
 
 #include "base/check.h"

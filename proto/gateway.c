@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The table of the JSON gateway: a row gives the path of a method and its messages.
+ */
 #include "proto/gateway.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks the form of names, addresses and URLs, and of a whole member. Nothing here looks up a
+ * host. The names of alarms are here, too.
+ */
 #include "proto/member.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Walks through a packed message field by field, with its descriptor. The messages that are open
+ * lie on a stack of its own, so the walk can stop and go on.
+ */
 #include "proto/to_json.h"
 
 #include <inttypes.h>

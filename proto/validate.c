@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One check for each kind of request; a transaction is checked with all that is nested in it. Other
+ * functions tell whether a transaction only reads, or has a put.
+ */
 #include "proto/validate.h"
 
 #include "proto/limits.h"

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs the steps of errands. An errand's own call has no connection: its operations put the answer
+ * into a buffer and wake the errand for the next turn.
+ */
 #include "node/api/errand.h"
 
 #include <stdio.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The treap of ranges. It adds and removes a node by splitting and joining subtrees, and each node
+ * on the way learns again which range below it ends last.
+ */
 #include "node/api/interval_tree.h"
 
 #include "base/check.h"

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A hash table with a chain of items in each bucket. Items keep their hash, so the table can change
+ * its size without knowing their keys.
+ */
 #include "node/api/table.h"
 
 #include "base/alloc.h"

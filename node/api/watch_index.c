@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes, finds and releases the sets of watchers. The interval of a set decides whether it is in
+ * the hash table or in the tree.
+ */
 #include "node/api/watch_index.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Chooses the revision to compact to. To keep history for a time, it samples the store's revision
+ * and takes the oldest sample. Only the leader compacts, with a pause in between.
+ */
 #include "node/cluster/compactor.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Draws origins, and posts answers to their mailboxes. An answer ignores the bound of the mailbox.
+ * One for an unknown origin is dropped.
+ */
 #include "node/consensus/answer.h"
 
 #include <sys/random.h>

@@ -1,4 +1,9 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The HTTP/2 client that stands in for a client of HTTP/1.1. It submits the requests that
+ * http1_request.c has parsed, moves frames between both sessions, and writes the answers as
+ * HTTP/1.1.
+ */
 #include "node/rpc/http1.h"
 
 #include <stdio.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes the cluster's earlier signing keys into the draft of a manifest, and looks for a key among
+ * those that a manifest names.
+ */
 #include "storage/backup/signers.h"
 
 #include <string.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Turns our users record into etcd's three buckets for an export, and those buckets into a record
+ * for an import. An import checks the names and sorts the permissions.
+ */
 #include "storage/etcd/users.h"
 
 #include <stdlib.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Calls OpenSSL's HKDF. The algorithm is fetched once, and each derivation has a context of its
+ * own.
+ */
 #include "storage/keys/hkdf.h"
 
 #include <openssl/core_names.h>

@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads the leases of a store and packs them into chunks. On the other side it checks each lease
+ * before it adds it to the new store.
+ */
 #include "storage/snapshot/leases.h"
 
 #include <string.h>

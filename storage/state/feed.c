@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Takes the events of a view (storage/mvcc/events.h) and packs them for watchers, with the previous
+ * version of the key if that is wanted.
+ */
 #include "storage/state/feed.h"
 
 #include "base/alloc.h"

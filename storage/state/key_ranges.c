@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Sorts ranges by their beginnings, and joins those that overlap or touch. After that, a range is
+ * covered only if a single one contains it.
+ */
 #include "storage/state/key_ranges.h"
 
 #include <stdlib.h>

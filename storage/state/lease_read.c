@@ -1,4 +1,8 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Gathers the names under a lease, one slice a step. At the end it sorts them and packs the
+ * LeaseTimeToLiveResponse.
+ */
 #include "storage/state/lease_read.h"
 
 #include "base/alloc.h"
