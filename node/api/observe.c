@@ -31,9 +31,9 @@ static void release(void *message)
 static void look(struct service_errand *errand);
 
 /* Send what waits, if the client takes it. */
-static bool send_unsent(struct observer *observer)
+static bool send_unsent(struct service_errand *errand)
 {
-    struct service_errand *errand = &observer->errand;
+    struct observer *observer = observer_of(errand);
     errand->wants_tick =
         observer->unsent.size > 0 && !sr_call_send(errand->stream.call, &observer->unsent);
     return !errand->wants_tick;
@@ -46,12 +46,13 @@ static void tell(struct observer *observer, int64_t revision, Mvccpb__KeyValue *
     response.kv = leader;
     sr_buf_clear(&observer->unsent);
     service_pack(observer->errand.service, &observer->unsent, revision, &response.base);
-    (void)send_unsent(observer);
+    (void)send_unsent(&observer->errand);
 }
 
 /* Take the events of @message. True: somebody else leads now. */
-static bool take_events(struct observer *observer, const Etcdserverpb__WatchResponse *message)
+static bool take_events(struct service_errand *errand, const Etcdserverpb__WatchResponse *message)
 {
+    struct observer *observer = observer_of(errand);
     for (size_t i = 0; i < message->n_events; i++) {
         if (!observer->has_leader ||
             message->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
@@ -59,33 +60,14 @@ static bool take_events(struct observer *observer, const Etcdserverpb__WatchResp
         }
         tell(observer, message->header->revision, message->events[i]->kv);
     }
-    return message->canceled;
+    return false;
 }
 
 static void watched(struct service_errand *errand)
 {
-    struct observer *observer = observer_of(errand);
-    bool is_over = false;
-    while (!is_over && send_unsent(observer)) {
-        Etcdserverpb__WatchResponse *message =
-            service_errand_message(errand, &etcdserverpb__watch_response__descriptor);
-        if (message == NULL) {
-            break;
-        }
-        if (message->created && message->canceled) {
-            service_errand_fail(errand, message->cancel_reason);
-            release(message);
-            return;
-        }
-        is_over = take_events(observer, message);
-        release(message);
-    }
-    if (is_over) {
-        service_errand_stop_asking(errand);
-        look(errand);
-    } else if (!errand->is_asking) {
-        service_errand_fail_as_asked(errand);
-    }
+    static const struct service_watch_reader reader = {
+        .is_ready = send_unsent, .take = take_events, .then = look};
+    service_queue_read_watch(errand, &reader);
 }
 
 /* ---- Who leads ---- */

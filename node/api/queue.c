@@ -138,29 +138,47 @@ static void found_itself(struct service_errand *errand)
     }
 }
 
-static void watched(struct service_errand *errand)
+void service_queue_read_watch(struct service_errand *errand,
+                              const struct service_watch_reader *reader)
 {
-    Etcdserverpb__WatchResponse *message = NULL;
     bool is_over = false;
-    while ((message = service_errand_message(errand, &etcdserverpb__watch_response__descriptor)) !=
-           NULL) {
+    while (!is_over && (reader->is_ready == NULL || reader->is_ready(errand))) {
+        Etcdserverpb__WatchResponse *message =
+            service_errand_message(errand, &etcdserverpb__watch_response__descriptor);
+        if (message == NULL) {
+            break;
+        }
         if (message->created && message->canceled) { /* refused: another look would not help */
             service_errand_fail(errand, message->cancel_reason);
             release(message);
             return;
         }
-        is_over |= message->canceled;
-        for (size_t i = 0; i < message->n_events; i++) {
-            is_over |= message->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
-        }
+        is_over = reader->take(errand, message) || message->canceled;
         release(message);
     }
     if (is_over) {
         service_errand_stop_asking(errand);
-        look(errand);
+        reader->then(errand);
     } else if (!errand->is_asking) {
         service_errand_fail_as_asked(errand);
     }
+}
+
+static bool has_delete(struct service_errand *errand, const Etcdserverpb__WatchResponse *message)
+{
+    (void)errand;
+    for (size_t i = 0; i < message->n_events; i++) {
+        if (message->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void watched(struct service_errand *errand)
+{
+    static const struct service_watch_reader reader = {.take = has_delete, .then = look};
+    service_queue_read_watch(errand, &reader);
 }
 
 static void found_another(struct service_errand *errand)

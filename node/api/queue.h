@@ -8,6 +8,7 @@
 #define SR_NODE_API_QUEUE_H
 
 #include "node/api/errand.h"
+#include "proto/watch.pb-c.h"
 
 /* Starts as zeros. Set what is wanted, then enter the queue. */
 struct service_place {
@@ -38,6 +39,19 @@ void service_queue_remove(struct service_place *place, service_errand_step *step
 void service_queue_watch(struct service_errand *errand, ProtobufCBinaryData key,
                          ProtobufCBinaryData range_end, int64_t revision,
                          service_errand_step *step);
+/* What an errand does with the messages of that watch. */
+struct service_watch_reader {
+    /* Whether it can take a message now. NULL: always. */
+    bool (*is_ready)(struct service_errand *errand);
+    /* Take the events of @message. True: the watch has done its work. */
+    bool (*take)(struct service_errand *errand, const Etcdserverpb__WatchResponse *message);
+    /* Runs after that, or after the watch was canceled. The watch has ended by then. */
+    service_errand_step *then;
+};
+/* Give the messages that have come to @reader. If the watch was refused or has failed, the errand
+ * fails. So call this last in a step. */
+void service_queue_read_watch(struct service_errand *errand,
+                              const struct service_watch_reader *reader);
 
 /* The keys of queue @name begin with this. */
 void service_queue_prefix(struct sr_buf *prefix, ProtobufCBinaryData name);
