@@ -10,7 +10,7 @@
 
 #define TXN "/etcdserverpb.KV/Txn"
 
-static void release(void *message)
+static void free_message(void *message)
 {
     protobuf_c_message_free_unpacked(message, NULL);
 }
@@ -69,7 +69,7 @@ static int64_t changed(struct service_errand *errand, bool *ret_succeeded)
     }
     int64_t revision = response->header->revision;
     *ret_succeeded = response->succeeded;
-    release(response);
+    free_message(response);
     return revision;
 }
 

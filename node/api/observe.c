@@ -23,12 +23,12 @@ static struct observer *observer_of(struct service_errand *errand)
     return sr_container(errand, struct observer, errand);
 }
 
-static void release(void *message)
+static void free_message(void *message)
 {
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
-static void look(struct service_errand *errand);
+static void find_leader(struct service_errand *errand);
 
 /* Send what waits, if the client takes it. */
 static bool send_unsent(struct service_errand *errand)
@@ -66,13 +66,13 @@ static bool take_events(struct service_errand *errand, const Etcdserverpb__Watch
 static void watched(struct service_errand *errand)
 {
     static const struct service_watch_reader reader = {
-        .is_ready = send_unsent, .take = take_events, .then = look};
+        .is_ready = send_unsent, .take = take_events, .then = find_leader};
     service_queue_read_watch(errand, &reader);
 }
 
 /* ---- Who leads ---- */
 
-static void looked(struct service_errand *errand)
+static void take_leader(struct service_errand *errand)
 {
     struct observer *observer = observer_of(errand);
     Etcdserverpb__RangeResponse *found =
@@ -100,15 +100,15 @@ static void looked(struct service_errand *errand)
     } else {
         service_errand_fail(errand, "election: no leader");
     }
-    release(found);
+    free_message(found);
 }
 
-static void look(struct service_errand *errand)
+static void find_leader(struct service_errand *errand)
 {
     struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request = service_queue_range(
         &observer_of(errand)->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
-    service_errand_ask(errand, "/etcdserverpb.KV/Range", &request.base, looked);
+    service_errand_ask(errand, "/etcdserverpb.KV/Range", &request.base, take_leader);
     sr_buf_close(&end);
 }
 
@@ -126,7 +126,7 @@ static void begin(struct sr_service *service, struct sr_call *call, ProtobufCMes
     observer->goes_on = goes_on;
     observer->errand.close = close_observer;
     observer->errand.is_brief = !goes_on;
-    service_errand_begin(service, &observer->errand, call, look);
+    service_errand_begin(service, &observer->errand, call, find_leader);
 }
 
 void service_leader(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)

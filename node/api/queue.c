@@ -25,7 +25,7 @@ static struct service_place *place_of(struct service_errand *errand)
     return sr_container(errand, struct service_place, errand);
 }
 
-static void release(void *message)
+static void free_message(void *message)
 {
     protobuf_c_message_free_unpacked(message, NULL);
 }
@@ -117,7 +117,7 @@ static void leave(struct service_errand *errand)
 
 /* ---- Waiting ---- */
 
-static void look(struct service_errand *errand);
+static void find_predecessor(struct service_errand *errand);
 
 static void found_itself(struct service_errand *errand)
 {
@@ -129,7 +129,7 @@ static void found_itself(struct service_errand *errand)
     }
     int64_t revision = response->header->revision;
     bool is_there = response->n_kvs == 1 && response->kvs[0]->create_revision == place->revision;
-    release(response);
+    free_message(response);
     if (is_there) {
         place->served(place, revision);
     } else {
@@ -150,11 +150,11 @@ void service_queue_read_watch(struct service_errand *errand,
         }
         if (message->created && message->canceled) { /* refused: another look would not help */
             service_errand_fail(errand, message->cancel_reason);
-            release(message);
+            free_message(message);
             return;
         }
         is_over = reader->take(errand, message) || message->canceled;
-        release(message);
+        free_message(message);
     }
     if (is_over) {
         service_errand_stop_asking(errand);
@@ -177,7 +177,8 @@ static bool has_delete(struct service_errand *errand, const Etcdserverpb__WatchR
 
 static void watched(struct service_errand *errand)
 {
-    static const struct service_watch_reader reader = {.take = has_delete, .then = look};
+    static const struct service_watch_reader reader = {.take = has_delete,
+                                                       .then = find_predecessor};
     service_queue_read_watch(errand, &reader);
 }
 
@@ -191,25 +192,25 @@ static void found_another(struct service_errand *errand)
     }
     if (response->n_kvs == 0 && !place->has_waited) {
         int64_t revision = response->header->revision;
-        release(response);
+        free_message(response);
         place->served(place, revision);
         return;
     }
     if (response->n_kvs == 0) {
         Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
         request.key = service_data(&place->key);
-        release(response);
+        free_message(response);
         service_errand_ask(errand, RANGE, &request.base, found_itself);
         return;
     }
     place->has_waited = true;
     service_queue_watch(errand, response->kvs[0]->key, (ProtobufCBinaryData){0},
                         response->header->revision + 1, watched);
-    release(response);
+    free_message(response);
 }
 
 /* Who is before us? The newest of those that are older. */
-static void look(struct service_errand *errand)
+static void find_predecessor(struct service_errand *errand)
 {
     struct service_place *place = place_of(errand);
     struct sr_buf end = {0};
@@ -241,10 +242,10 @@ static void entered(struct service_errand *errand)
             !sr_bytes_equal((struct sr_bytes){key->value.data, key->value.len},
                             (struct sr_bytes){place->value.data, place->value.size});
     }
-    release(response);
+    free_message(response);
     errand->finishes = false;
     if (errand->has_client) {
-        look(errand);
+        find_predecessor(errand);
     } else {
         leave(errand);
     }
@@ -286,7 +287,7 @@ static void granted(struct service_errand *errand)
         return;
     }
     place_of(errand)->lease = response->id;
-    release(response);
+    free_message(response);
     enter(errand);
 }
 

@@ -154,7 +154,7 @@ static void relink(struct sr_consensus *consensus, const Strongroom__ClusterReco
 }
 
 /* Drop links that are not needed any more. */
-static void release(struct sr_consensus *consensus)
+static void release_links(struct sr_consensus *consensus)
 {
     struct sr_consensus_record *record = &consensus->record;
     size_t kept = 0;
@@ -340,7 +340,7 @@ void sr_consensus_record_sync(struct sr_consensus *consensus)
     }
     if (consensus->record.leaving_count > 0 ||
         consensus->record.gone_count < consensus->record.removed_count) {
-        release(consensus);
+        release_links(consensus);
     }
     end_if_removed(consensus);
 }

@@ -171,7 +171,7 @@ static int check_key(const struct sr_manifest *manifest, const struct sr_manifes
     return SR_OK;
 }
 
-static int unpack(struct opened *opened, struct sr_bytes payload, struct sr_err *err)
+static int unpack_manifest(struct opened *opened, struct sr_bytes payload, struct sr_err *err)
 {
     Strongroom__Manifest *said = (Strongroom__Manifest *)sr_message_unpack_known(
         &strongroom__manifest__descriptor, &opened->arena, payload.data, payload.size, err);
@@ -277,7 +277,7 @@ static int open_file(struct opened *opened, struct sr_bytes file,
         status = check_key(manifest, expect, err);
     }
     if (status == SR_OK) {
-        status = unpack(opened, (struct sr_bytes){payload, size}, err);
+        status = unpack_manifest(opened, (struct sr_bytes){payload, size}, err);
     }
     sr_free(payload);
     return status == SR_OK ? check_expected(manifest, expect, err) : status;

@@ -120,7 +120,7 @@ static void take_tables(struct sr_view *view, bool writer)
     }
 }
 
-static void release(struct sr_view *view)
+static void release_tables(struct sr_view *view)
 {
     for (int i = 0; i < SR_TABLES; i++) {
         sr_memtable_unref(view->tables[i]);
@@ -138,7 +138,7 @@ int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
         take_tables(view, writer);
         int status = renew(view, err);
         if (status != SR_OK) {
-            release(view);
+            release_tables(view);
             return status;
         }
         view->broken = SR_OK;
@@ -155,7 +155,7 @@ void sr_view_end(struct sr_view *view)
         return;
     }
     mdb_txn_reset(view->txn);
-    release(view);
+    release_tables(view);
 }
 
 int sr_view_failed(struct sr_view *view, struct sr_err *err)

@@ -41,8 +41,8 @@ struct sr_access {
 
 /* ---- One version ---- */
 
-static void *unpack(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
-                    const struct sr_part *part)
+static void *unpack_part(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
+                         const struct sr_part *part)
 {
     struct sr_bytes packed =
         part == NULL ? sr_bytes_of("") : (struct sr_bytes){part->packed, part->size};
@@ -73,7 +73,7 @@ static void take_users(struct sr_access *access, struct sr_part *part)
     sr_part_unref(access->users_part);
     access->users_part = sr_part_ref(part);
     Strongroom__UsersRecord *record =
-        unpack(&access->users_arena, &strongroom__users_record__descriptor, part);
+        unpack_part(&access->users_arena, &strongroom__users_record__descriptor, part);
     record->revision = part == NULL ? 1 : record->revision;
     access->users = record;
     access->rights = sr_calloc(record->n_users + 1, sizeof(access->rights[0]));
@@ -108,7 +108,7 @@ static void take_sessions(struct sr_access *access, struct sr_part *part)
     struct sr_arena before = access->sessions_arena;
     access->sessions_arena = (struct sr_arena){0};
     const Strongroom__SessionsRecord *record =
-        unpack(&access->sessions_arena, &strongroom__sessions_record__descriptor, part);
+        unpack_part(&access->sessions_arena, &strongroom__sessions_record__descriptor, part);
     struct sr_user_session *sessions = sr_calloc(record->n_sessions + 1, sizeof(*sessions));
     struct sr_user_session **by_token =
         sr_calloc(record->n_sessions + 1, sizeof(struct sr_user_session *));

@@ -30,7 +30,7 @@ static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], s
     return status;
 }
 
-static Strongroom__OffsiteRecord *unpack(const struct sr_part *part)
+static Strongroom__OffsiteRecord *unpack_catalogue(const struct sr_part *part)
 {
     return strongroom__offsite_record__unpack(NULL, part == NULL ? 0 : part->size,
                                               part == NULL ? NULL : part->packed);
@@ -54,7 +54,7 @@ int sr_backup_part_check(const struct sr_store *store, struct sr_part *part, str
     Strongroom__OffsiteRecord *record = NULL;
     if (sr_message_check(&strongroom__offsite_record__descriptor, part->packed, part->size, NULL) ==
         SR_OK) {
-        record = unpack(part);
+        record = unpack_catalogue(part);
     }
     int status = record != NULL && sr_backup_is_in_bounds(record)
                      ? check_secret(record, part->secret, err)
@@ -70,7 +70,7 @@ int sr_backup_part_check(const struct sr_store *store, struct sr_part *part, str
  * record shows as not yet shipped. */
 void sr_backup_part_loaded(struct sr_store *store, const struct sr_part *part)
 {
-    Strongroom__OffsiteRecord *record = unpack(part);
+    Strongroom__OffsiteRecord *record = unpack_catalogue(part);
     if (record != NULL) {
         sr_store_keep_after(store, sr_backup_shipped_until(record));
     }
@@ -151,7 +151,7 @@ static int apply_reseal(struct sr_store *store, struct sr_statehash *hash,
         (status = sr_succession_sign(store->parts[SR_PART_BACKUPS]->secret->bytes,
                                      secret->public_key, signature, err)) ==
             SR_OK) { /* it begins with the seed */
-        Strongroom__OffsiteRecord *record = unpack(store->parts[SR_PART_BACKUPS]);
+        Strongroom__OffsiteRecord *record = unpack_catalogue(store->parts[SR_PART_BACKUPS]);
         sr_check(record != NULL); /* as below */
         *ret_error = sr_backup_reseal(record, secret, digest, signature, reseal->removed, &out);
         strongroom__offsite_record__free_unpacked(record, NULL);
@@ -177,7 +177,7 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
         *ret_error = SR_API_OFFSITE_UNKNOWN;
         return SR_OK;
     }
-    Strongroom__OffsiteRecord *before = unpack(store->parts[SR_PART_BACKUPS]);
+    Strongroom__OffsiteRecord *before = unpack_catalogue(store->parts[SR_PART_BACKUPS]);
     sr_check(before != NULL); /* it was unpacked, or packed, when it was taken over */
     *ret_error = sr_backup_change(before, change, &packed);
     int status = SR_OK;
@@ -234,7 +234,7 @@ uint64_t sr_store_backups_epoch(const struct sr_store *store)
 int sr_store_backups(struct sr_store *store, Strongroom__OffsiteRecord **ret, struct sr_err *err)
 {
     struct sr_part *part = sr_part_published(store, SR_PART_BACKUPS);
-    Strongroom__OffsiteRecord *record = unpack(part);
+    Strongroom__OffsiteRecord *record = unpack_catalogue(part);
     sr_part_unref(part);
     if (record == NULL) {
         return sr_err_set(err, SR_CORRUPT, "off-site record: malformed in memory");

@@ -105,7 +105,7 @@ static int adopt(struct sr_store *store, struct sr_statehash *hash, struct sr_by
     return sr_part_adopt(store, hash, SR_PART_CLUSTER, next, err);
 }
 
-static Strongroom__ClusterRecord *unpack(const struct sr_part *part)
+static Strongroom__ClusterRecord *unpack_cluster(const struct sr_part *part)
 {
     return strongroom__cluster_record__unpack(NULL, part == NULL ? 0 : part->size,
                                               part == NULL ? NULL : part->packed);
@@ -116,7 +116,7 @@ static int change_record(struct sr_store *store, struct sr_statehash *hash,
                          enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_buf packed = {0};
-    Strongroom__ClusterRecord *before = unpack(store->parts[SR_PART_CLUSTER]);
+    Strongroom__ClusterRecord *before = unpack_cluster(store->parts[SR_PART_CLUSTER]);
     Strongroom__ClusterRecord *after = NULL;
     sr_check(before != NULL); /* it was unpacked when it was taken over */
     int status = SR_OK;
@@ -125,7 +125,7 @@ static int change_record(struct sr_store *store, struct sr_statehash *hash,
         status = adopt(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_open(reply)) {
-        after = unpack(store->parts[SR_PART_CLUSTER]);
+        after = unpack_cluster(store->parts[SR_PART_CLUSTER]);
         sr_check(after != NULL);
         sr_cluster_answer(before, after, change, &reply->buf);
         strongroom__cluster_record__free_unpacked(after, NULL);
@@ -244,7 +244,7 @@ unsigned sr_store_alarms(const struct sr_store *store)
 int sr_store_cluster(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err)
 {
     struct sr_part *part = sr_part_published(store, SR_PART_CLUSTER);
-    Strongroom__ClusterRecord *record = unpack(part);
+    Strongroom__ClusterRecord *record = unpack_cluster(part);
     sr_part_unref(part);
     if (record == NULL) {
         return sr_err_set(err, SR_CORRUPT, "cluster record: malformed in memory");

@@ -15,8 +15,8 @@
 
 /* Unpack the record of @part into @arena. NULL: it is no such record. Without a part, the record is
  * empty. */
-static void *unpack(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
-                    const struct sr_part *part)
+static void *unpack_record(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
+                           const struct sr_part *part)
 {
     struct sr_bytes packed =
         part == NULL ? sr_bytes_of("") : (struct sr_bytes){part->packed, part->size};
@@ -57,7 +57,7 @@ int sr_users_part_check(const struct sr_store *store, struct sr_part *part, stru
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__UsersRecord *record =
-        unpack(&arena, &strongroom__users_record__descriptor, part);
+        unpack_record(&arena, &strongroom__users_record__descriptor, part);
     int status = SR_OK;
     if (record == NULL || !is_users_record(record)) {
         status = sr_err_set(err, SR_CORRUPT, "the record of users and roles: malformed");
@@ -75,7 +75,7 @@ int sr_sessions_part_check(const struct sr_store *store, struct sr_part *part, s
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__SessionsRecord *record =
-        unpack(&arena, &strongroom__sessions_record__descriptor, part);
+        unpack_record(&arena, &strongroom__sessions_record__descriptor, part);
     int status = SR_OK;
     if (record == NULL || !is_sessions_record(record)) {
         status = sr_err_set(err, SR_CORRUPT, "the record of sessions: malformed");
@@ -104,9 +104,9 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     Strongroom__UsersRecord *users =
-        unpack(arena, &strongroom__users_record__descriptor, store->parts[SR_PART_USERS]);
-    Strongroom__SessionsRecord *sessions =
-        unpack(arena, &strongroom__sessions_record__descriptor, store->parts[SR_PART_SESSIONS]);
+        unpack_record(arena, &strongroom__users_record__descriptor, store->parts[SR_PART_USERS]);
+    Strongroom__SessionsRecord *sessions = unpack_record(
+        arena, &strongroom__sessions_record__descriptor, store->parts[SR_PART_SESSIONS]);
     bool users_changed = false;
     bool sessions_changed = false;
     int status = SR_OK;

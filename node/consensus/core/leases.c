@@ -79,7 +79,7 @@ void sr_core_leases_lead(struct sr_core *core)
     }
 }
 
-static uint64_t look(struct sr_core *core, int64_t id, bool renews)
+static uint64_t ask_lease(struct sr_core *core, int64_t id, bool renews)
 {
     struct sr_store *store = core->options.store;
     if (store == NULL) {
@@ -95,7 +95,7 @@ static uint64_t look(struct sr_core *core, int64_t id, bool renews)
 void sr_core_leases_answer(struct sr_core *core, struct sr_read *read)
 {
     for (size_t i = 0; i < read->lease_count; i++) {
-        read->leases[i].left_ms = look(core, read->leases[i].id, read->renews);
+        read->leases[i].left_ms = ask_lease(core, read->leases[i].id, read->renews);
     }
 }
 
@@ -149,7 +149,7 @@ void sr_core_questions_answer(struct sr_core *core, struct sr_core_questions *qu
         for (size_t at = 0; at < ids->size; at += sizeof(int64_t)) {
             int64_t id = 0;
             memcpy(&id, ids->data + at, sizeof(id));
-            uint64_t left_ms = look(core, id, renews != 0);
+            uint64_t left_ms = ask_lease(core, id, renews != 0);
             memcpy(ids->data + at, &left_ms, sizeof(left_ms));
         }
     }

@@ -84,7 +84,7 @@ static uint64_t releasable(const struct sr_core *core)
     return index;
 }
 
-static void release(struct sr_core *core)
+static void release_log(struct sr_core *core)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
     uint64_t index = releasable(core);
@@ -135,7 +135,7 @@ static void metadata_done(struct sr_core *core)
     /* Read by libraft in the callback. */
     raft_set_snapshot_trailing(&core->raft, trailing(core, snapshots->index));
     snapshots->cb(request, 0);
-    release(core);
+    release_log(core);
 }
 
 static void try_later(struct sr_core *core, struct sr_core_task *task)
