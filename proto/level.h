@@ -6,7 +6,7 @@
  *
  *   1  put, delete, transaction, compaction
  *   2  the cluster record: members, alarms, replica check (proto/cluster.proto)
- *   3  the off-site record: shipments, the archive secret (proto/offsite.proto)
+ *   3  the backup catalogue and the archive secret (proto/offsite.proto)
  *   4  what members and backups need when one of them forgets, lies or is replaced
  *   5  leases, users and roles; times of full backups as a restore sees them
  */

@@ -209,7 +209,7 @@
 /* Users whose last good login a client loop remembers. */
 #define SR_LOGINS_REMEMBERED_MAX 256
 
-/* ---- Off-site ---- */
+/* ---- Backups ---- */
 
 /* Backup targets in the configuration, and in the catalogue. */
 #define SR_BACKUP_TARGETS_MAX 8

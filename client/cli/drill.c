@@ -183,7 +183,7 @@ static void print_result(const struct sr_restore_test_result *tested)
            said->bytes, (double)(said->ended_ms - said->begun_ms) / 1000);
 }
 
-static int put_proof(struct drill *drill, const struct sr_restore_test_result *tested)
+static int put_result(struct drill *drill, const struct sr_restore_test_result *tested)
 {
     if (drill->no_proof) {
         return SR_OK;
@@ -202,7 +202,7 @@ static int put_proof(struct drill *drill, const struct sr_restore_test_result *t
 static int conclude(struct drill *drill, const struct sr_restore_test_result *tested)
 {
     print_result(tested);
-    int status = put_proof(drill, tested);
+    int status = put_result(drill, tested);
     (void)fflush(stdout);
     if (!tested->said.good) {
         fprintf(stderr, "strongroom drill: IT CANNOT BE RESTORED: %s\n", tested->reason);

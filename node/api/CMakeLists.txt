@@ -26,6 +26,7 @@ strongroom_library(sr_api
         member_changes.c
         member_list.c
         members.c
+        members_view.c
         move_leader.c
         observe.c
         password_rules.c
@@ -35,7 +36,6 @@ strongroom_library(sr_api
         range_stream.c
         read.c
         refusal.c
-        roster.c
         shutdown.c
         status.c
         streams.c

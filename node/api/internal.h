@@ -142,7 +142,7 @@ bool service_range_streams_wait(const struct sr_service *service);
 /* Read a slice for each of the first RangeStreams, and send what is complete. */
 void service_range_streams_read(struct sr_service *service, struct sr_view *view, uint64_t term);
 
-/* roster.c */
+/* members_view.c */
 /* The cluster record. Free it with strongroom__cluster_record__free_unpacked(record, NULL). While
  * there is none, this makes one from the configuration, with epoch 0. */
 Strongroom__ClusterRecord *service_record(const struct sr_service *service);
@@ -159,7 +159,7 @@ const struct sr_member_progress *service_progress_find(const struct sr_member_pr
 bool service_zone_members(const struct sr_service *service, const Strongroom__ClusterRecord *record,
                           struct sr_zone_member out[SR_MEMBERS_MAX]);
 /* Find out whether this node is a learner. */
-void service_roster_tick(struct sr_service *service);
+void service_members_view_tick(struct sr_service *service);
 
 /* member_changes.c: changes of the members, for etcd's API and for strongroom.v1 */
 /* SR_API_NONE if members can be changed now, or else the reason why not. */

@@ -63,7 +63,7 @@ void service_on_tick(void *arg, uint64_t now_ns)
         service_streams_tick(service, now_ns);
         return;
     }
-    service_roster_tick(service);
+    service_members_view_tick(service);
     service_moves_check(service);
     service_changes_check(service, now_ns);
     service_pending_expire(service, now_ns);

@@ -154,7 +154,7 @@ static bool settle_claimed(struct sr_backup_job *job)
     return status == SR_OK;
 }
 
-static void ship_claimed(struct sr_backup_job *job)
+static void back_up_claimed(struct sr_backup_job *job)
 {
     Strongroom__OffsiteRecord *record = NULL;
     if (!settle_claimed(job)) {
@@ -183,7 +183,7 @@ static void look_at_record(struct sr_backup_job *job, const Strongroom__OffsiteR
         return;
     }
     if (ours || (may && claim(job, found))) {
-        ship_claimed(job);
+        back_up_claimed(job);
     }
 }
 

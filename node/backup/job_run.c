@@ -231,7 +231,7 @@ static bool begins_anew(struct sr_backup_job *job, struct sr_backup *backup, int
     return job_since(job, backup->record, &backup->since) && backup->since > refused;
 }
 
-static int ship_it(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
+static int make_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
     struct sr_err err = {0};
     int status = probe(job, &err);
@@ -252,12 +252,12 @@ static int ship_it(struct sr_backup_job *job, struct sr_backup *backup, uint64_t
 }
 
 /* If somebody asks for a full backup, it must contain everything up to that moment. */
-static int ship_what_is_wanted(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
+static int make_wanted_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
     bool wanted = atomic_exchange(&job->wanted, false);
     int64_t revision = sr_store_revision(job->context->store);
     await_flush(job);
-    int status = ship_it(job, backup, number);
+    int status = make_backup(job, backup, number);
     if (wanted && (status != SR_OK || backup->info.header.revision < revision)) {
         atomic_store(&job->wanted, true);
     }
@@ -289,8 +289,8 @@ void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
     }
     atomic_store(&job->metrics.put_bytes, 0);
     sr_gauge_set(&job->metrics.shipping, 1);
-    int status = job->kind == SR_ARCHIVE_FULL ? ship_what_is_wanted(job, &backup, claim->number)
-                                              : ship_it(job, &backup, claim->number);
+    int status = job->kind == SR_ARCHIVE_FULL ? make_wanted_backup(job, &backup, claim->number)
+                                              : make_backup(job, &backup, claim->number);
     sr_gauge_set(&job->metrics.shipping, 0);
     if (job->kind == SR_ARCHIVE_FULL && status == SR_OK) {
         tidy(job, backup.place);

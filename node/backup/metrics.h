@@ -20,7 +20,7 @@
     X(TARGET, "target")         /* it failed otherwise */                                          \
     X(CLAIM, "claim")           /* another member took over */                                     \
     X(RECORD, "record")         /* the cluster did not take it into its catalogue */               \
-    X(COMPACTED, "compacted")   /* changes are gone: a full archive comes first */                 \
+    X(COMPACTED, "compacted")   /* changes are gone: a full backup comes first */                  \
     X(STORE, "store")           /* this node could not read its state */
 
 enum sr_backup_job_reason {

@@ -77,7 +77,7 @@ static void mark_missing(struct prune *prune)
     sr_free(there.types);
 }
 
-/* ---- Full archives ---- */
+/* ---- Full backups ---- */
 
 static void list_entries(struct prune *prune)
 {

@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "node/backup/restore_tests_internal.h"
 
-#define PROOF_BYTES_MAX ((size_t)64 * 1024)
+#define RESULT_BYTES_MAX ((size_t)64 * 1024)
 /* How far the clock of the tester may be ahead of ours. */
 #define AHEAD_MS     UINT64_C(300000)
 #define ATTEMPTS_MAX 20
@@ -76,8 +76,8 @@ static bool is_news(const struct restore_test_job *job, const Strongroom__Offsit
            proof->ended_ms <= now_ms + AHEAD_MS;
 }
 
-static bool adopt(struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
-                  const Strongroom__Proof *proof)
+static bool enter_result(struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
+                         const Strongroom__Proof *proof)
 {
     Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
     proven.target = job->config->name;
@@ -107,7 +107,7 @@ bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRe
     uint8_t *data = NULL;
     size_t size = 0;
     sr_proof_name(job->place, entry->sequence, name);
-    int status = sr_target_get_bytes(job->target, name, PROOF_BYTES_MAX, &data, &size, &err);
+    int status = sr_target_get_bytes(job->target, name, RESULT_BYTES_MAX, &data, &size, &err);
     if (status != SR_OK) {
         return false;
     }
@@ -124,7 +124,7 @@ bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRe
                err.text);
         return false;
     }
-    bool adopted = is_news(job, entry, proof) && adopt(job, entry, proof);
+    bool adopted = is_news(job, entry, proof) && enter_result(job, entry, proof);
     strongroom__proof__free_unpacked(proof, NULL);
     return adopted;
 }
@@ -137,7 +137,7 @@ struct found {
     size_t count;
 };
 
-static int each_proof(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int each_result(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct found *found = arg;
     char *end = NULL;
@@ -157,7 +157,7 @@ void restore_test_take_all(struct restore_test_job *job, const Strongroom__Offsi
     struct found found = {.prefix = prefix};
     sr_proof_name(job->place, 0, prefix);
     *(strrchr(prefix, '/') + 1) = 0;
-    if (sr_target_list(job->target, prefix, each_proof, &found, &err) != SR_OK) {
+    if (sr_target_list(job->target, prefix, each_result, &found, &err) != SR_OK) {
         return; /* the backup jobs report what is wrong with the target */
     }
     size_t count = found.count < LIST_MAX ? found.count : LIST_MAX;

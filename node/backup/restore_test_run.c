@@ -109,9 +109,9 @@ static void note(struct restore_test_job *job, const struct sr_restore_test_resu
 
 /* ---- All of it ---- */
 
-static int prove(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
-                 const Strongroom__OffsiteEntry *entry, struct sr_restore_test_result **ret,
-                 struct sr_err *err)
+static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
+                       const Strongroom__OffsiteEntry *entry, struct sr_restore_test_result **ret,
+                       struct sr_err *err)
 {
     const struct sr_restore_tests *tests = job->tests;
     const struct sr_restore_tests_options *options = &tests->options;
@@ -152,7 +152,7 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRec
         return;
     }
     sr_gauge_set(&job->metrics.drilling, 1);
-    int status = prove(job, record, entry, &tested, &err);
+    int status = test_backup(job, record, entry, &tested, &err);
     sr_gauge_set(&job->metrics.drilling, 0);
     if (status == SR_OK) {
         note(job, tested);

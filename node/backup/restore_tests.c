@@ -63,11 +63,11 @@ static uint64_t patience_ns(const struct restore_test_job *job,
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     const Strongroom__OffsiteEntry *proven = sr_backup_newest(record, job->config->name, true);
-    uint64_t shipped_ms =
+    uint64_t backed_up_ms =
         newest->ended_ms > newest->begun_ms ? newest->ended_ms - newest->begun_ms : 0;
     uint64_t drilled_ms = proven == NULL ? 0 : proven->drill_duration_ms;
     uint64_t least_ns = PATIENCE * timeout_ns(job->tests);
-    uint64_t patience = least_ns + 4 * (shipped_ms + drilled_ms) * UINT64_C(1000000);
+    uint64_t patience = least_ns + 4 * (backed_up_ms + drilled_ms) * UINT64_C(1000000);
     patience += patience / 8 * (options->member_id % 8);
     return rank == SR_RANK_LEADER ? 2 * patience : patience;
 }
@@ -102,11 +102,11 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__Offsite
 
 /* Whether to look for results of other machines. The member that made the last backup does it
  * often. The others do it now and then, because that member may be gone. */
-static bool are_proofs_due(const struct restore_test_job *job,
-                           const Strongroom__OffsiteEntry *newest)
+static bool are_results_due(const struct restore_test_job *job,
+                            const Strongroom__OffsiteEntry *newest)
 {
     uint64_t every_ns = PATIENCE * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
-    return job->proofs_ns == 0 || now_ns(job->tests) - job->proofs_ns >= every_ns;
+    return job->results_ns == 0 || now_ns(job->tests) - job->results_ns >= every_ns;
 }
 
 /* ---- A round ---- */
@@ -121,8 +121,8 @@ static void look_for_results(struct restore_test_job *job, const Strongroom__Off
     }
     job->place = sr_backup_place(record, job->config->name, tests->options.cluster_id);
     note_newest(job, newest);
-    if (are_proofs_due(job, newest)) {
-        job->proofs_ns = now_ns(tests);
+    if (are_results_due(job, newest)) {
+        job->results_ns = now_ns(tests);
         restore_test_take_all(job, record);
     } else if (is_due(job, record, newest, rank)) {
         restore_test_run(job, record, newest);

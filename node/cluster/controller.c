@@ -349,9 +349,9 @@ bool sr_controller_tick(struct sr_controller *controller)
     }
     compact_history(controller, now_ms, leads);
     prefer(controller, now_ms, leads, record);
-    bool founded = record->epoch > 0;
+    bool has_record = record->epoch > 0;
     strongroom__cluster_record__free_unpacked(record, NULL);
-    return founded;
+    return has_record;
 }
 
 struct sr_controller *sr_controller_new(const struct sr_controller_options *options)

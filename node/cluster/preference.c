@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #define LEAD_MS_MIN    UINT64_C(10000)    /* a new leader has other things to do */
-#define HEALTHY_MS_MIN UINT64_C(10000)    /* of the voter to hand over to */
+#define HEALTHY_MS_MIN UINT64_C(10000)    /* of the voter that is to lead */
 #define HEALTHY_MS_MAX UINT64_C(3600000)  /* doubling ends there */
 #define FORGIVEN_MS    UINT64_C(86400000) /* healthy this long: earlier transfers do not count */
 

@@ -102,7 +102,7 @@ struct sr_config {
         uint64_t
             bytes_per_second; /* of snapshots sent to members that are far behind; 0: no limit */
     } image;
-    struct sr_config_offsite *offsite; /* NULL: nothing is shipped */
+    struct sr_config_offsite *offsite; /* NULL: nothing is backed up */
     struct {
         enum sr_log_level level;
         enum sr_log_format format;

@@ -18,7 +18,7 @@
 #define ADMIN     __typeof__(((struct sr_config *)0)->admin)
 #define STORAGE   __typeof__(((struct sr_config *)0)->storage)
 #define LOGIN     __typeof__(((struct sr_config *)0)->login)
-#define IMAGE     __typeof__(((struct sr_config *)0)->image)
+#define SNAPSHOT  __typeof__(((struct sr_config *)0)->image)
 #define LOG       __typeof__(((struct sr_config *)0)->log)
 #define RETENTION __typeof__(((struct sr_config_offsite *)0)->retention)
 
@@ -122,8 +122,8 @@ static const cyaml_schema_field_t login_fields[] = {
     CYAML_FIELD_UINT("token_age_ms", IF_GIVEN, LOGIN, token_age_ms),
     CYAML_FIELD_END};
 
-static const cyaml_schema_field_t image_fields[] = {
-    CYAML_FIELD_UINT("bytes_per_second", IF_GIVEN, IMAGE, bytes_per_second), CYAML_FIELD_END};
+static const cyaml_schema_field_t snapshot_fields[] = {
+    CYAML_FIELD_UINT("bytes_per_second", IF_GIVEN, SNAPSHOT, bytes_per_second), CYAML_FIELD_END};
 
 static const cyaml_strval_t levels[] = {
     {"debug", SR_LOG_DEBUG}, {"info", SR_LOG_INFO}, {"warn", SR_LOG_WARN}, {"error", SR_LOG_ERROR}};
@@ -219,7 +219,7 @@ static const cyaml_schema_field_t config_fields[] = {
     CYAML_FIELD_MAPPING("admin", IF_GIVEN, struct sr_config, admin, admin_fields),
     CYAML_FIELD_MAPPING("storage", IF_GIVEN, struct sr_config, storage, storage_fields),
     CYAML_FIELD_MAPPING("login", IF_GIVEN, struct sr_config, login, login_fields),
-    CYAML_FIELD_MAPPING("image", IF_GIVEN, struct sr_config, image, image_fields),
+    CYAML_FIELD_MAPPING("image", IF_GIVEN, struct sr_config, image, snapshot_fields),
     CYAML_FIELD_MAPPING_PTR("offsite", OPTIONAL, struct sr_config, offsite, offsite_fields),
     CYAML_FIELD_MAPPING("log", IF_GIVEN, struct sr_config, log, log_fields),
     CYAML_FIELD_END};

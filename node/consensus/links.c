@@ -70,16 +70,16 @@ static bool is_displaced(const Strongroom__ClusterRecord *record,
 }
 
 void sr_consensus_links_add_leaving(struct sr_consensus_record *to,
-                                    const Strongroom__ClusterRecord *from, bool is_heard)
+                                    const Strongroom__ClusterRecord *from, bool is_learned)
 {
     for (size_t i = from->n_leaving; i > 0 && to->link_count < SR_PEERS_MAX; i--) {
         const Strongroom__MemberRecord *member = from->leaving[i - 1];
         if (!sr_consensus_links_has(to, member->id) && !is_displaced(from, member) &&
-            (!is_heard || sr_is_member(member, false))) {
+            (!is_learned || sr_is_member(member, false))) {
             struct sr_consensus_link *link = sr_consensus_links_add_member(to, member);
-            link->is_heard = is_heard;
-            link->is_leaving = !is_heard;
-            to->leaving_count += !is_heard;
+            link->is_learned = is_learned;
+            link->is_leaving = !is_learned;
+            to->leaving_count += !is_learned;
         }
     }
 }

@@ -20,7 +20,7 @@ struct sr_consensus_link {
     char *address;
     uint64_t incarnation; /* of its data directory; 0: not known */
     bool is_leaving;      /* not in the record, perhaps in libraft's configuration */
-    bool is_heard;        /* only in a newer record, which another member has */
+    bool is_learned;      /* only in a newer record, which another member has */
     bool denies_us;       /* by its last word, we were removed */
 };
 struct sr_consensus_record {
@@ -32,7 +32,7 @@ struct sr_consensus_record {
     size_t removed_count;
     size_t gone_count; /* how many of them, from the first, are refused for good */
     bool is_self_removed;
-    uint64_t heard_epoch; /* the newest record of others that had a member unknown to us */
+    uint64_t learned_epoch; /* the newest record of others that had a member unknown to us */
 };
 
 /* How much of a snapshot of this node a member has fetched. On its way to the loop. */
@@ -101,10 +101,10 @@ void sr_consensus_links_add(struct sr_consensus_record *to, uint64_t id, const c
                             const char *address);
 struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_record *to,
                                                         const Strongroom__MemberRecord *member);
-/* Add the members that leave by @from, as far as there is room. @is_heard: @from is not our own
+/* Add the members that leave by @from, as far as there is room. @is_learned: @from is not our own
  * record, but another member's. */
 void sr_consensus_links_add_leaving(struct sr_consensus_record *to,
-                                    const Strongroom__ClusterRecord *from, bool is_heard);
+                                    const Strongroom__ClusterRecord *from, bool is_learned);
 /* The member @from says where @member is. This counts only if @from is @member itself, or if, as
  * far as we know, nobody has taken that place yet. */
 void sr_consensus_links_move(struct sr_consensus_record *record,

@@ -54,16 +54,16 @@ static bool may_vote(const Strongroom__MemberRecord *member)
     return member->voter && member->token_hash.len == 0;
 }
 
-static void tell_heard(struct sr_consensus *consensus)
+static void tell_learned(struct sr_consensus *consensus)
 {
-    uint64_t heard[SR_PEERS_MAX];
+    uint64_t learned[SR_PEERS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < consensus->record.link_count; i++) {
-        if (consensus->record.links[i].is_heard) {
-            heard[count++] = consensus->record.links[i].id;
+        if (consensus->record.links[i].is_learned) {
+            learned[count++] = consensus->record.links[i].id;
         }
     }
-    sr_core_set_learned(consensus->core, heard, count);
+    sr_core_set_learned(consensus->core, learned, count);
 }
 
 static void tell_core(struct sr_consensus *consensus, const Strongroom__ClusterRecord *from)
@@ -75,7 +75,7 @@ static void tell_core(struct sr_consensus *consensus, const Strongroom__ClusterR
                                                  .voter = may_vote(from->members[count])};
     }
     sr_core_set_members(consensus->core, members, count);
-    tell_heard(consensus);
+    tell_learned(consensus);
 }
 
 /* Put those who are needed no more first. Only they are refused for good. Returns how many. */
@@ -124,21 +124,22 @@ static void relink(struct sr_consensus *consensus, const Strongroom__ClusterReco
 {
     struct sr_consensus_record *record = &consensus->record;
     struct sr_consensus_record old = *record;
-    *record = (struct sr_consensus_record){.epoch = from->epoch, .heard_epoch = old.heard_epoch};
+    *record =
+        (struct sr_consensus_record){.epoch = from->epoch, .learned_epoch = old.learned_epoch};
     for (size_t i = 0; i < from->n_members && record->link_count < SR_PEERS_MAX; i++) {
         (void)sr_consensus_links_add_member(record, from->members[i]);
     }
     sr_consensus_links_add_leaving(record, from, false);
     for (size_t i = 0; i < old.link_count; i++) {
         const struct sr_consensus_link *link = &old.links[i];
-        bool is_stale = link->is_heard && old.heard_epoch <= from->epoch;
+        bool is_stale = link->is_learned && old.learned_epoch <= from->epoch;
         if (!is_stale && !sr_consensus_links_has(record, link->id) &&
             record->link_count < SR_PEERS_MAX) {
             sr_consensus_links_add(record, link->id, link->name, link->address);
             record->links[record->link_count - 1].incarnation = link->incarnation;
-            record->links[record->link_count - 1].is_heard = link->is_heard;
-            record->links[record->link_count - 1].is_leaving = !link->is_heard;
-            record->leaving_count += !link->is_heard;
+            record->links[record->link_count - 1].is_learned = link->is_learned;
+            record->links[record->link_count - 1].is_leaving = !link->is_learned;
+            record->leaving_count += !link->is_learned;
         }
         sr_consensus_link_forget(&old.links[i]);
     }
@@ -267,7 +268,7 @@ static bool hear_of(struct sr_consensus_record *record, uint64_t from,
         return false;
     }
     sr_consensus_links_add(record, member->id, member->name, member->peer_address);
-    record->links[record->link_count - 1].is_heard = true;
+    record->links[record->link_count - 1].is_learned = true;
     return true;
 }
 
@@ -285,12 +286,13 @@ void sr_consensus_record_heard(struct sr_consensus *consensus, uint64_t member,
     }
     sr_consensus_links_add_leaving(record, from, true);
     if (is_news) {
-        record->heard_epoch = from->epoch > record->heard_epoch ? from->epoch : record->heard_epoch;
+        record->learned_epoch =
+            from->epoch > record->learned_epoch ? from->epoch : record->learned_epoch;
         sr_log(SR_LOG_INFO, "consensus", "hears of newer members",
                "from=%016" PRIx64 " epoch=%" PRIu64 " own_epoch=%" PRIu64, member, from->epoch,
                record->epoch);
     }
-    tell_heard(consensus);
+    tell_learned(consensus);
     tell_peers(consensus);
 }
 
@@ -307,7 +309,7 @@ void sr_consensus_record_denied(struct sr_consensus *consensus, uint64_t member,
             is_new = denies_us && !link->denies_us;
             link->denies_us = denies_us;
         }
-        if (link->id != consensus->options.self && !link->is_heard && !link->is_leaving) {
+        if (link->id != consensus->options.self && !link->is_learned && !link->is_leaving) {
             others++;
             deny += link->denies_us;
         }

@@ -201,7 +201,7 @@ static int check_format(struct sr_datadir *dir, const char *text, struct sr_err 
     return SR_OK;
 }
 
-/* ---- Birth and opening ---- */
+/* ---- Creation and opening ---- */
 
 static int draw_incarnation(struct sr_datadir *dir, struct sr_err *err)
 {

@@ -26,7 +26,7 @@ static uint64_t now_ms(void)
 }
 
 /* Block until a snapshot is wanted; 0: stop. */
-static uint64_t await_wish(struct sr_snapshot_receiver *receiver)
+static uint64_t await_need(struct sr_snapshot_receiver *receiver)
 {
     uint64_t member = 0;
     pthread_mutex_lock(&receiver->mutex);
@@ -45,7 +45,7 @@ static void *run_receiver(void *arg)
     unsigned pause = PAUSE_MS;
     uint64_t member = 0;
     sr_background_thread();
-    while ((member = await_wish(receiver)) != 0) {
+    while ((member = await_need(receiver)) != 0) {
         struct sr_err err = {0};
         uint64_t before = sr_counter_read(&receiver->metrics.received_bytes);
         int status = sr_snapshot_receiver_attempt(receiver, member, &err);

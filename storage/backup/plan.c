@@ -33,7 +33,7 @@ uint64_t sr_plan_time(const struct sr_manifest *manifest)
     return said->newest_change_ms > 0 ? said->newest_change_ms : said->ended_ms;
 }
 
-/* ---- Full archives ---- */
+/* ---- Full backups ---- */
 
 static bool take_full(struct sr_planning *planning, struct sr_manifest *manifest)
 {

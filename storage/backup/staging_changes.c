@@ -164,7 +164,7 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
         /* Requests that changed nothing may have been answered at the last revision after the
          * previous backup. */
         if (item->revision >= staged->base && item->revision <= staged->state.revision) {
-            status = sr_requests_adopt(staged->writer->store, item, err);
+            status = sr_requests_install(staged->writer->store, item, err);
         }
         sr_free(item);
     }

@@ -30,10 +30,10 @@
 
 enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
 
-#define HEAD_BYTES  (1 + SR_KEY_ID_BYTES)
-#define SALT_BYTES  32 /* or the ephemeral public key */
-#define BOX_BYTES   (SR_KEY_BYTES + SR_SEAL_TAG_BYTES)
-#define ENTRY_BYTES (HEAD_BYTES + SALT_BYTES + BOX_BYTES)
+#define HEAD_BYTES       (1 + SR_KEY_ID_BYTES)
+#define SALT_BYTES       32 /* or the ephemeral public key */
+#define SEALED_KEY_BYTES (SR_KEY_BYTES + SR_SEAL_TAG_BYTES)
+#define ENTRY_BYTES      (HEAD_BYTES + SALT_BYTES + SEALED_KEY_BYTES)
 
 /* ---- The archive secret ---- */
 
@@ -136,8 +136,9 @@ static int recovery_key(const uint8_t own_private[SR_KEY_BYTES], const uint8_t o
     return status;
 }
 
-static int box_seal(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
-                    const uint8_t dek[SR_KEY_BYTES], uint8_t out[BOX_BYTES], struct sr_err *err)
+static int seal_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
+                    const uint8_t dek[SR_KEY_BYTES], uint8_t out[SEALED_KEY_BYTES],
+                    struct sr_err *err)
 {
     struct sr_sealer *sealer = sr_sealer_new(key);
     int status = sr_seal(sealer, SR_DOMAIN_ARCHIVE_KEY, sr_sealer_next(sealer), head.data,
@@ -156,7 +157,7 @@ static int wrap_cluster(const struct sr_archive_secret *secret, const uint8_t de
     sr_random_bytes(salt, SALT_BYTES);
     int status = cluster_key(secret, salt, context, key, err);
     if (status == SR_OK) {
-        status = box_seal(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, salt + SALT_BYTES, err);
+        status = seal_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, salt + SALT_BYTES, err);
     }
     sr_secret_wipe(key, sizeof(key));
     return status;
@@ -179,7 +180,7 @@ static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_
     sr_secret_wipe(own, sizeof(own));
     if (status == SR_OK) {
         status =
-            box_seal(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, ephemeral + SALT_BYTES, err);
+            seal_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, ephemeral + SALT_BYTES, err);
         sr_secret_wipe(key, sizeof(key));
     }
     return status;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Versions of replicated parts, and their way through the store: adopted by a command, published to
- * readers, and written to LMDB by the next flush.
+ * Versions of replicated parts, and their way through the store: installed by a command, published
+ * to readers, and written to LMDB by the next flush.
  */
 #include "storage/mvcc/part.h"
 
@@ -191,8 +191,8 @@ int sr_part_import(struct sr_store *store, enum sr_part_id id, struct sr_bytes p
     return status;
 }
 
-int sr_part_adopt(struct sr_store *store, struct sr_statehash *hash, enum sr_part_id id,
-                  struct sr_part *next, struct sr_err *err)
+int sr_part_install(struct sr_store *store, struct sr_statehash *hash, enum sr_part_id id,
+                    struct sr_part *next, struct sr_err *err)
 {
     const struct sr_part *before = store->parts[id];
     sr_check(next->epoch > (before == NULL ? 0 : before->epoch)); /* shows readers the change */

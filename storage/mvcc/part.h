@@ -5,8 +5,8 @@
  * the memtables, flushes, snapshots and the state hash only use that table. So a new part needs one
  * file and one row (docs/decisions/0042-a-table-of-replicated-parts.md).
  *
- *   a command ──► sr_part_adopt ──► making ──publish──► published, which readers see
- *                                      └───freeze──► memtable ──flush──► durable, in LMDB
+ *   a command ──► sr_part_install ──► making ──publish──► published, which readers see
+ *                                        └───freeze──► memtable ──flush──► durable, in LMDB
  *
  *   meta: name of the part -> the packed record, sealed; absent: there is none yet
  *         name of its secret, if it has one -> the secret, sealed
@@ -95,8 +95,8 @@ struct sr_part *sr_part_published(struct sr_store *store, enum sr_part_id id);
 
 /* Apply thread: make @next the current version and add it to the state hash. Takes over the
  * reference. SR_CRYPTO. */
-int sr_part_adopt(struct sr_store *store, struct sr_statehash *hash, enum sr_part_id id,
-                  struct sr_part *next, struct sr_err *err);
+int sr_part_install(struct sr_store *store, struct sr_statehash *hash, enum sr_part_id id,
+                    struct sr_part *next, struct sr_err *err);
 
 /* Store the record and secret from a snapshot. @packed empty: the part does not exist yet.
  * SR_CORRUPT. */

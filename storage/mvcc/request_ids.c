@@ -188,7 +188,8 @@ int sr_requests_import(struct sr_store *store, const struct sr_remembered *from,
     return SR_OK;
 }
 
-int sr_requests_adopt(struct sr_store *store, const struct sr_remembered *from, struct sr_err *err)
+int sr_requests_install(struct sr_store *store, const struct sr_remembered *from,
+                        struct sr_err *err)
 {
     const struct sr_requests *requests = store->requests;
     struct sr_remembered *item;

@@ -59,7 +59,8 @@ void sr_requests_remember(struct sr_store *store, const struct sr_request_name *
 
 /* Remember a copy of @from under the next number, unless its name is remembered already. For
  * changes from a backup that are applied on top of a restored state. SR_CORRUPT. */
-int sr_requests_adopt(struct sr_store *store, const struct sr_remembered *from, struct sr_err *err);
+int sr_requests_install(struct sr_store *store, const struct sr_remembered *from,
+                        struct sr_err *err);
 
 /* Advance the clock before a command of this date is applied, and forget ids that are old enough.
  * Only from feature level 4 on. */

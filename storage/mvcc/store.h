@@ -155,7 +155,7 @@ struct sr_store_check {
 };
 
 /* Ask compaction to keep everything after @revision in LMDB. Nobody can read these versions any
- * more, but a backup still has to ship them. Compaction stops waiting when the disk runs short,
+ * more, but a backup still has to copy them. Compaction stops waiting when the disk runs short,
  * when more than SR_KEEP_REVISIONS_MAX revisions are kept, or when this call was not repeated for
  * SR_KEEP_MS_MAX. INT64_MAX: keep nothing. Any thread. */
 void sr_store_keep_after(struct sr_store *store, int64_t revision);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Claims, and the backups that are shipped under them. A claim is one member's right to ship
+ * Claims, and the backups that are made under them. A claim is one member's right to send
  * backups of one kind to one target.
  *
  *   claim ──► claimed ──renew──► claimed ──complete──► chain, entry    fail ──► chain
@@ -181,7 +181,7 @@ static enum sr_api_error change_renew(struct sr_backup_draft *draft,
     return SR_API_NONE;
 }
 
-/* Set the place of a chain. Only before its first shipment: later the place never changes. */
+/* Set the place of a chain. Only before its first backup: later the place never changes. */
 static enum sr_api_error change_place(struct sr_backup_draft *draft,
                                       const Strongroom__OffsitePlace *place)
 {
@@ -205,7 +205,7 @@ static enum sr_api_error change_place(struct sr_backup_draft *draft,
     return SR_API_NONE;
 }
 
-/* ---- Shipments ---- */
+/* ---- Backups ---- */
 
 static void add_entry(struct sr_backup_draft *draft, const Strongroom__OffsiteComplete *done)
 {

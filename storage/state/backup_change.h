@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Computes the next off-site record from the current one and a change. The result depends on these
+ * Computes the next backup catalogue from the current one and a change. The result depends on these
  * two only, so it is the same on every node. Only for use inside storage/.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_CHANGE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A draft of the next off-site record. It points into the current record and into the change. Only
+ * A draft of the next backup catalogue. It points into the current record and into the change. Only
  * what differs has a struct of its own in the draft. The draft lives until it is packed. Only for
  * use inside storage/; no function here can fail.
  */
@@ -46,7 +46,7 @@ bool sr_backup_edit_chain(struct sr_backup_draft *draft, const char *target, uin
 /* A copy of @reason. If it is too long, it is cut between two characters. */
 char *sr_backup_reason(struct sr_backup_draft *draft, const char *reason);
 
-/* If the times in @done contradict those of earlier shipments, remember that (backup_window.c).
+/* If the times in @done contradict those of earlier backups, remember that (backup_window.c).
  * @draft must already have the claim, but not yet the results of @done. */
 void sr_backup_compare_clocks(struct sr_backup_draft *draft,
                               const Strongroom__OffsiteComplete *done);

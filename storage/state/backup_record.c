@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keeps the off-site record and the archive secret together. The record holds a digest of the
+ * Keeps the backup catalogue and the archive secret together. The record holds a digest of the
  * secret, so the state hash covers the secret without showing it.
  */
 #include "storage/state/backup_record.h"
@@ -67,7 +67,7 @@ int sr_backup_part_check(const struct sr_store *store, struct sr_part *part, str
 }
 
 /* Backup jobs call sr_store_keep_after only once they run. Until then, keep everything that the
- * record shows as not yet shipped. */
+ * record shows as not yet backed up. */
 void sr_backup_part_loaded(struct sr_store *store, const struct sr_part *part)
 {
     Strongroom__OffsiteRecord *record = unpack_catalogue(part);
@@ -80,13 +80,13 @@ void sr_backup_part_loaded(struct sr_store *store, const struct sr_part *part)
 /* ---- Apply ---- */
 
 /* Store the new record and add it to the state hash. Takes over the reference @secret. */
-static int adopt(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
-                 struct sr_part_secret *secret, struct sr_err *err)
+static int install_record(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
+                          struct sr_part_secret *secret, struct sr_err *err)
 {
     const struct sr_part *before = store->parts[SR_PART_BACKUPS];
     struct sr_part *next = sr_part_new(packed, secret);
     next->epoch = before == NULL ? 1 : before->epoch + 1;
-    return sr_part_adopt(store, hash, SR_PART_BACKUPS, next, err);
+    return sr_part_install(store, hash, SR_PART_BACKUPS, next, err);
 }
 
 /* Create the first record, with the secret of an Init. */
@@ -110,8 +110,8 @@ static int create_record(struct sr_store *store, struct sr_statehash *hash, stru
     record.secret_sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     size_t size = strongroom__offsite_record__get_packed_size(&record);
     (void)strongroom__offsite_record__pack(&record, sr_buf_extend(&out, size));
-    status =
-        adopt(store, hash, (struct sr_bytes){out.data, out.size}, sr_part_secret_new(packed), err);
+    status = install_record(store, hash, (struct sr_bytes){out.data, out.size},
+                            sr_part_secret_new(packed), err);
     sr_archive_secret_free(secret);
     sr_buf_close(&out);
     return status;
@@ -157,8 +157,8 @@ static int apply_reseal(struct sr_store *store, struct sr_statehash *hash,
         strongroom__offsite_record__free_unpacked(record, NULL);
     }
     if (out.size > 0) {
-        status = adopt(store, hash, (struct sr_bytes){out.data, out.size},
-                       sr_part_secret_new(packed), err);
+        status = install_record(store, hash, (struct sr_bytes){out.data, out.size},
+                                sr_part_secret_new(packed), err);
     }
     sr_archive_secret_free(secret);
     sr_buf_close(&out);
@@ -182,8 +182,8 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
     *ret_error = sr_backup_change(before, change, &packed);
     int status = SR_OK;
     if (packed.size > 0) {
-        status = adopt(store, hash, (struct sr_bytes){packed.data, packed.size},
-                       sr_part_secret_ref(store->parts[SR_PART_BACKUPS]->secret), err);
+        status = install_record(store, hash, (struct sr_bytes){packed.data, packed.size},
+                                sr_part_secret_ref(store->parts[SR_PART_BACKUPS]->secret), err);
     }
     strongroom__offsite_record__free_unpacked(before, NULL);
     sr_buf_close(&packed);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The off-site record as a replicated part (storage/mvcc/part.h): how commands create and change
+ * The backup catalogue as a replicated part (storage/mvcc/part.h): how commands create and change
  * it. The part's secret is the archive secret.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_RECORD_H

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A member was removed, and its disk has the archive secret: what is shipped from now on is sealed
- * and signed with another one (decision 0041). Of those before, the public halves stay known.
+ * A member was removed, and its disk has the archive secret: what is backed up from now on is
+ * sealed and signed with another one (decision 0041). Of those before, the public halves stay
+ * known.
  */
 #include <string.h>
 

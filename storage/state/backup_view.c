@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks off-site records and answers questions about them. These functions only read the record
+ * Checks backup catalogues and answers questions about them. These functions only read the record
  * that the caller gives them.
  */
 #include <string.h>

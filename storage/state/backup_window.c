@@ -31,7 +31,7 @@ static bool is_later(uint64_t ms, uint64_t than_ms)
     return ms > than_ms + CLOCKS_DIFFER_MS;
 }
 
-/* Whether the times of @done contradict earlier shipments. Whatever was completed earlier, or holds
+/* Whether the times of @done contradict earlier backups. Whatever was completed earlier, or holds
  * fewer revisions, must have earlier times. */
 static bool contradicts(const struct sr_backup_draft *draft,
                         const Strongroom__OffsiteComplete *done)

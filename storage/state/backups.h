@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The off-site record: what the cluster knows about its backups (proto/offsite.proto, decision
- * 0018). It says which member ships to which target, what has been shipped, and what a restore test
- * has proven. The archive secret belongs to it.
+ * The backup catalogue: what the cluster knows about its backups (proto/offsite.proto, decision
+ * 0018). It says which member backs up to which target, what has been backed up, and what a restore
+ * test has proven. The archive secret belongs to it.
  *
  * Only commands of the log change the record, at feature levels 3 and 4. The state hash covers it,
  * each flush stores it together with the applied index, and snapshots contain it. Archives do not.
@@ -10,7 +10,7 @@
  * A change is proposed as a Command with an OffsiteChange. Its outcome is SR_API_NONE, or:
  *   OFFSITE_UNKNOWN    there is no record yet; an Init creates it
  *   OFFSITE_CLAIMED    another member has the claim, or has renewed it
- *   OFFSITE_LOST       the claim is gone: stop, what was shipped under it does not count
+ *   OFFSITE_LOST       the claim is gone: stop, what was backed up under it does not count
  *   OFFSITE_FULL       too many entries or targets: prune, or forget a target
  *   OFFSITE_NOT_FOUND  no such entry
  *   OFFSITE_INVALID    a field is missing or impossible
@@ -66,13 +66,13 @@ bool sr_backup_has_signed(const Strongroom__OffsiteRecord *record,
 /* Whether the cluster sealed the archive that begins with @head, with its current archive KEK or
  * with one from before a member was removed. See sr_archive_is_sealed_by. */
 bool sr_backup_has_sealed(const Strongroom__OffsiteRecord *record, struct sr_bytes head);
-/* Whether @entry was shipped after the last removal of a member. Then the cluster can decrypt it,
+/* Whether @entry was made after the last removal of a member. Then the cluster can decrypt it,
  * and its signature alone can be trusted. Older entries are opened by people, with a recovery
  * key. */
 bool sr_backup_can_open(const Strongroom__OffsiteRecord *record,
                         const Strongroom__OffsiteEntry *entry);
-/* The revision up to which every target has everything. Later changes must still be shipped.
- * Targets that are more than a day behind the others do not count. INT64_MAX: nothing was shipped
+/* The revision up to which every target has everything. Later changes must still be backed up.
+ * Targets that are more than a day behind the others do not count. INT64_MAX: nothing was backed up
  * yet. */
 int64_t sr_backup_shipped_until(const Strongroom__OffsiteRecord *record);
 /* The newest entry of @target; with @proven, the newest that a restore test has proven. */

@@ -93,8 +93,8 @@ static void note_check(struct sr_store *store)
 }
 
 /* Store the new record and add it to the state hash. */
-static int adopt(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
-                 struct sr_err *err)
+static int install_record(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
+                          struct sr_err *err)
 {
     struct sr_part *next = sr_part_new(packed, NULL);
     int status = sr_cluster_part_check(store, next, err);
@@ -102,7 +102,7 @@ static int adopt(struct sr_store *store, struct sr_statehash *hash, struct sr_by
         sr_part_unref(next);
         return status;
     }
-    return sr_part_adopt(store, hash, SR_PART_CLUSTER, next, err);
+    return sr_part_install(store, hash, SR_PART_CLUSTER, next, err);
 }
 
 static Strongroom__ClusterRecord *unpack_cluster(const struct sr_part *part)
@@ -122,7 +122,7 @@ static int change_record(struct sr_store *store, struct sr_statehash *hash,
     int status = SR_OK;
     *ret_error = sr_cluster_change(before, change, store->apply.applied_index + 1, &packed);
     if (packed.size > 0) {
-        status = adopt(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
+        status = install_record(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_open(reply)) {
         after = unpack_cluster(store->parts[SR_PART_CLUSTER]);

@@ -122,11 +122,11 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
     if (*ret_error == SR_API_NONE && users_changed) {
         struct sr_part *next = pack(&users->base, users->epoch);
         next->facts[SR_USERS_ENABLED] = (unsigned)users->enabled;
-        status = sr_part_adopt(store, hash, SR_PART_USERS, next, err);
+        status = sr_part_install(store, hash, SR_PART_USERS, next, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sessions_changed) {
-        status = sr_part_adopt(store, hash, SR_PART_SESSIONS,
-                               pack(&sessions->base, sessions->epoch), err);
+        status = sr_part_install(store, hash, SR_PART_SESSIONS,
+                                 pack(&sessions->base, sessions->epoch), err);
     }
     return status;
 }

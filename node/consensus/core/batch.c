@@ -160,7 +160,7 @@ void sr_core_batches_propose(struct sr_core *core)
         batches->mark_due = false;
         propose_one(core);
     }
-    while (sr_core_leads(core) && raft_transferee(&core->raft) == 0 && !core->hand.waits &&
+    while (sr_core_leads(core) && raft_transferee(&core->raft) == 0 && !core->transfer_wait.waits &&
            (batches->own.head != NULL || batches->forwarded.head != NULL) &&
            batches->in_flight < core->options.entries_in_flight && has_room(core)) {
         propose_one(core);

@@ -95,12 +95,12 @@ void sr_core_leadership_notice(struct sr_core *core)
  * answers, and does not repeat that. A member that lacks entries then ignores it. So we ask libraft
  * only when the member has all of our log. When it is close, we stop proposing, so that it gets
  * there. */
-static void hand_to(struct sr_core *core, uint64_t member, const char *how)
+static void transfer_to(struct sr_core *core, uint64_t member, const char *how)
 {
-    struct sr_core_hand *hand = &core->hand;
+    struct sr_core_transfer_wait *wait = &core->transfer_wait;
     raft_index match = 0;
     if (raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL ||
-        core->now_ms < hand->not_before_ms || !sr_core_caught_up(core, member) ||
+        core->now_ms < wait->not_before_ms || !sr_core_caught_up(core, member) ||
         raft_match_index(&core->raft, member, &match) != 0) {
         return;
     }
@@ -110,11 +110,11 @@ static void hand_to(struct sr_core *core, uint64_t member, const char *how)
         }
         return;
     }
-    hand->since_ms = hand->since_ms == 0 ? core->now_ms : hand->since_ms;
-    if (core->now_ms - hand->since_ms <= core->options.election_timeout_ms) {
-        hand->waits = true;
+    wait->since_ms = wait->since_ms == 0 ? core->now_ms : wait->since_ms;
+    if (core->now_ms - wait->since_ms <= core->options.election_timeout_ms) {
+        wait->waits = true;
     } else {
-        hand->not_before_ms = core->now_ms + core->options.election_timeout_ms;
+        wait->not_before_ms = core->now_ms + core->options.election_timeout_ms;
     }
 }
 
@@ -158,7 +158,7 @@ static void hand_over(struct sr_core *core, raft_index least, const char *how)
         best = best_heir(core, least, true);
     }
     if (best != 0) {
-        hand_to(core, best, how);
+        transfer_to(core, best, how);
     }
 }
 
@@ -181,13 +181,13 @@ static void move(struct sr_core *core)
         return;
     }
     if (peer->up && sr_core_is_voter(core, peer->id)) {
-        hand_to(core, peer->id, "hands leadership over as asked");
+        transfer_to(core, peer->id, "hands leadership over as asked");
     }
 }
 
 void sr_core_leadership_turn(struct sr_core *core)
 {
-    core->hand.waits = false;
+    core->transfer_wait.waits = false;
     if (core->stepping_down || core->yielding || core->retiring) {
         hand_over(core, 0, "hands leadership over");
     } else if (sr_core_log_hangs(core)) {
@@ -199,7 +199,7 @@ void sr_core_leadership_turn(struct sr_core *core)
         move(core);
         sr_core_space_turn(core);
     }
-    if (!core->hand.waits) {
-        core->hand.since_ms = 0;
+    if (!core->transfer_wait.waits) {
+        core->transfer_wait.since_ms = 0;
     }
 }

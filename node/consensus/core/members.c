@@ -124,11 +124,11 @@ static bool is_in(const struct raft_configuration *conf, uint64_t member)
 /* Hear whoever may lead by the committed configuration: a newer one may still be undone. */
 static bool wanted(const struct sr_core *core, uint64_t member)
 {
-    bool heard = false;
-    for (size_t i = 0; i < core->members.heard_count; i++) {
-        heard = heard || core->members.heard[i] == member;
+    bool learned = false;
+    for (size_t i = 0; i < core->members.learned_count; i++) {
+        learned = learned || core->members.learned[i] == member;
     }
-    return heard || sr_core_desired(core, member) != NULL ||
+    return learned || sr_core_desired(core, member) != NULL ||
            is_in(&core->raft.configuration, member) ||
            is_in(&core->raft.configuration_committed, member);
 }
@@ -153,8 +153,8 @@ void sr_core_members_update(struct sr_core *core)
     for (i = 0; i < core->members.desired_count; i++) {
         make_peer(core, core->members.desired[i].id);
     }
-    for (i = 0; i < core->members.heard_count; i++) {
-        make_peer(core, core->members.heard[i]);
+    for (i = 0; i < core->members.learned_count; i++) {
+        make_peer(core, core->members.learned[i]);
     }
     make_peers(core, &core->raft.configuration);
     make_peers(core, &core->raft.configuration_committed);
@@ -174,7 +174,7 @@ void sr_core_set_members(struct sr_core *core, const struct sr_core_member *memb
     sr_check(count <= SR_MEMBERS_MAX);
     memcpy(core->members.desired, members, count * sizeof(*members));
     core->members.desired_count = count;
-    core->members.heard_count = 0;
+    core->members.learned_count = 0;
     core->members.recorded = true;
     core->members.record_due = true;
     core->retiring = false;
@@ -185,8 +185,8 @@ void sr_core_set_members(struct sr_core *core, const struct sr_core_member *memb
 void sr_core_set_learned(struct sr_core *core, const uint64_t *members, size_t count)
 {
     sr_check(count <= SR_PEERS_MAX);
-    memcpy(core->members.heard, members, count * sizeof(*members));
-    core->members.heard_count = count;
+    memcpy(core->members.learned, members, count * sizeof(*members));
+    core->members.learned_count = count;
     sr_core_members_update(core);
 }
 

@@ -38,7 +38,7 @@
 #define CAUGHT_UP_ENTRIES 256
 #define CAUGHT_UP_BYTES   ((uint64_t)4 * 1024 * 1024)
 
-enum kind { NOTHING, ADD, ASSIGN, REMOVE, HAND_OVER };
+enum kind { NOTHING, ADD, ASSIGN, REMOVE, TRANSFER };
 struct step {
     enum kind kind;
     uint64_t member;
@@ -163,7 +163,7 @@ static struct step next_step(struct sr_core *core)
         step = retire(core, true);
     }
     if (step.kind == NOTHING && !may_vote(sr_core_desired(core, core->options.self))) {
-        step.kind = HAND_OVER;
+        step.kind = TRANSFER;
     }
     return step;
 }
@@ -246,8 +246,8 @@ void sr_core_membership_turn(struct sr_core *core)
         return;
     }
     struct step step = next_step(core);
-    core->retiring = step.kind == HAND_OVER;
-    if (core->hand.waits) {
+    core->retiring = step.kind == TRANSFER;
+    if (core->transfer_wait.waits) {
         return;
     }
     if (step.kind != NOTHING && !core->retiring && remembers(core, &step)) {

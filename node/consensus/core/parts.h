@@ -249,8 +249,8 @@ struct sr_core_peer {
 struct sr_core_members {
     struct sr_core_member desired[SR_MEMBERS_MAX];
     size_t desired_count;
-    uint64_t heard[SR_PEERS_MAX];
-    size_t heard_count;
+    uint64_t learned[SR_PEERS_MAX];
+    size_t learned_count;
     bool recorded;   /* the desired members come from the cluster record */
     bool record_due; /* the record is new: the next applied entry gives record_index */
     uint64_t record_index;
@@ -280,7 +280,7 @@ struct sr_core_boot {
 };
 
 /* A leadership transfer that waits until the other member has all of our log. */
-struct sr_core_hand {
+struct sr_core_transfer_wait {
     bool waits;        /* nothing is proposed meanwhile */
     uint64_t since_ms; /* 0: it does not wait */
     uint64_t not_before_ms;
@@ -349,7 +349,7 @@ struct sr_core {
     struct sr_core_snapshots snapshots;
     uint64_t next_ticket;
     struct raft_transfer transfer;
-    struct sr_core_hand hand;
+    struct sr_core_transfer_wait transfer_wait;
     struct sr_core_space space;
     struct sr_core_doubt doubt;
     uint64_t move_to; /* the member that shall lead; 0: any */

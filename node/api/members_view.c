@@ -103,7 +103,7 @@ bool service_zone_members(const struct sr_service *service, const Strongroom__Cl
 }
 
 /* Without any news this node keeps the role that it had: it may be the only one that is left. */
-void service_roster_tick(struct sr_service *service)
+void service_members_view_tick(struct sr_service *service)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
