@@ -251,6 +251,7 @@ int sr_bolt_writer_end_bucket(struct sr_bolt_writer *writer, const char *name, s
 int sr_bolt_writer_finish(struct sr_bolt_writer *writer, struct sr_bolt_shape *ret,
                           struct sr_err *err)
 {
+    sr_check(count_elements(&writer->levels[0]) == 0); /* the last bucket was ended */
     for (size_t i = 0; i < writer->bucket_count; i++) {
         uint64_t bucket[2] = {htole64(writer->buckets[i].root), 0};
         struct sr_bytes name = sr_bytes_of(writer->buckets[i].name);

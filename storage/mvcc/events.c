@@ -6,6 +6,7 @@
  */
 #include "storage/mvcc/events.h"
 
+#include "base/check.h"
 #include "base/secret.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -36,6 +37,7 @@ bool sr_events_are_whole(const struct sr_view *view, int64_t revision)
 void sr_events_open(struct sr_events *events, struct sr_view *view, int64_t revision, uint32_t sub,
                     const struct sr_interval *interval)
 {
+    sr_check(sr_view_is_open(view));
     *events =
         (struct sr_events){.view = view, .interval = interval, .revision = revision, .sub = sub};
     events->stored.decryptor = &view->decryptor;

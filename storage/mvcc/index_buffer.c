@@ -65,6 +65,7 @@ static int gather_events(struct sr_store *store, struct sr_event_reader *reader,
 
 int sr_index_buffer_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
+    sr_check(store->index_buffer.filling == NULL); /* only once */
     struct sr_event_reader reader = {.decryptor = &store->decryptor};
     int status = mdb_cursor_open(txn, store->lmdb.log, &reader.cursor);
 
@@ -174,6 +175,7 @@ static size_t slice_entries(const struct sr_store *store, const struct sr_memtab
 int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_buffer *after,
                           struct sr_err *err)
 {
+    sr_check(after != &store->index_buffer); /* a copy: the transaction may fail */
     struct sr_buf scratch = {0};
     MDB_cursor *cursor;
     size_t left;

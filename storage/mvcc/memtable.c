@@ -49,7 +49,8 @@ struct sr_memtable *sr_memtable_new(const uint8_t hash_key[16])
 
 void sr_memtable_ref(struct sr_memtable *memtable)
 {
-    atomic_fetch_add_explicit(&memtable->references, 1, memory_order_relaxed);
+    size_t before = atomic_fetch_add_explicit(&memtable->references, 1, memory_order_relaxed);
+    sr_check(before > 0);
 }
 
 void sr_memtable_unref(struct sr_memtable *memtable)
@@ -281,6 +282,7 @@ void sr_memtable_add_header(struct sr_memtable *memtable, struct sr_bytes key,
 
 void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memtable *from)
 {
+    sr_check(memtable != from);
     struct sr_memtable_index *index = memtable->index;
     _Atomic(struct node *) *finger[HEIGHT_MAX];
     const struct node *next = atomic_load_explicit(&from->index->head[0], memory_order_acquire);

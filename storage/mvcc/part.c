@@ -28,7 +28,8 @@ struct sr_part *sr_part_new(struct sr_bytes packed, struct sr_part_secret *secre
 struct sr_part *sr_part_ref(struct sr_part *part)
 {
     if (part != NULL) {
-        atomic_fetch_add_explicit(&part->references, 1, memory_order_relaxed);
+        size_t before = atomic_fetch_add_explicit(&part->references, 1, memory_order_relaxed);
+        sr_check(before > 0);
     }
     return part;
 }
@@ -183,6 +184,7 @@ static void replace(struct sr_part **place, struct sr_part *part)
 int sr_part_import(struct sr_store *store, enum sr_part_id id, struct sr_bytes packed,
                    struct sr_bytes secret, struct sr_err *err)
 {
+    sr_check(id < SR_PARTS);
     struct sr_part *part = NULL;
     int status = packed.size == 0 ? SR_OK : part_open(store, id, packed, secret, &part, err);
     if (status == SR_OK) {
@@ -194,6 +196,7 @@ int sr_part_import(struct sr_store *store, enum sr_part_id id, struct sr_bytes p
 int sr_part_install(struct sr_store *store, struct sr_statehash *hash, enum sr_part_id id,
                     struct sr_part *next, struct sr_err *err)
 {
+    sr_check(id < SR_PARTS);
     const struct sr_part *before = store->parts[id];
     sr_check(next->epoch > (before == NULL ? 0 : before->epoch)); /* shows readers the change */
     sr_check((next->secret != NULL) == (store->part_rows[id].secret_name != NULL));
@@ -221,6 +224,7 @@ void sr_parts_publish(struct sr_store *store)
 
 struct sr_part *sr_part_published(struct sr_store *store, enum sr_part_id id)
 {
+    sr_check(id < SR_PARTS);
     pthread_mutex_lock(&store->mutex);
     struct sr_part *part = sr_part_ref(store->parts_published[id]);
     pthread_mutex_unlock(&store->mutex);

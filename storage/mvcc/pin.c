@@ -27,6 +27,7 @@ int sr_pin_begin(struct sr_store *store, struct sr_pin *pin, struct sr_err *err)
     *pin = (struct sr_pin){.since_ns = sr_clock_monotonic_ns()};
     pthread_mutex_lock(&store->mutex);
     for (const struct sr_pin *other = store->pins; other != NULL; other = other->next) {
+        sr_check(other != pin); /* it is held already */
         count++;
     }
     if (count < SR_SNAPSHOT_READERS_MAX) {

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "storage/raftlog/internal.h"
 
 static bool parse_name(const char *name, uint64_t *ret)
@@ -48,6 +49,7 @@ static int compare_numbers(const void *a, const void *b)
 
 int sr_raftlog_list(struct sr_raftlog *log, struct sr_raftlog_listing *ret, struct sr_err *err)
 {
+    sr_check(ret->count == 0);
     int fd = openat(log->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
     if (dir == NULL) {

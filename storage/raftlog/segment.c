@@ -115,6 +115,7 @@ static int record(struct sr_raftlog *log, uint64_t number, bool fresh, struct sr
 int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t size, int fd,
                              bool fresh, struct sr_err *err)
 {
+    sr_check(fd >= 0 && fd != log->writer.fd); /* the writer's file is closed below */
     struct sr_raftlog_writer *writer = &log->writer;
     struct sr_raftlog_segment_header header = {.number = number, .size = size};
     struct sr_sealer *sealer = NULL;

@@ -236,6 +236,7 @@ static int take_candidate(struct sr_range *range, struct sr_view *view, struct s
 
 bool sr_interval_is_empty(const struct sr_interval *interval)
 {
+    sr_check(interval->end.size > 0);
     bool open_ended = interval->end.size == 1 && interval->end.data[0] == 0;
     return !open_ended && sr_bytes_compare(interval->end, interval->begin) <= 0;
 }

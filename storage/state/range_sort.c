@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "proto/limits.h"
 
 #define RUN_ITEMS ((size_t)4096)
@@ -231,6 +232,7 @@ static int64_t number_of(const Etcdserverpb__RangeRequest *request,
 int sr_range_sorter_add(struct sr_range_sorter *sorter, struct sr_view *view, struct sr_bytes key,
                         const struct sr_version *version, struct sr_err *err)
 {
+    sr_check(!sorter->finished);
     if (sorter->first > 0 && sorter->seen >= (uint64_t)sorter->first) {
         return SR_OK;
     }

@@ -198,6 +198,7 @@ void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys
                            int64_t lease)
 {
     for (size_t i = 0; i < count; i++) {
+        sr_check(i == 0 || sr_bytes_compare(keys[i - 1], keys[i]) < 0);
         add_tombstone(change, keys[i], lease);
     }
 }
