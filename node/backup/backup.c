@@ -321,6 +321,7 @@ int sr_backup_make(struct sr_backup *backup, struct sr_err *err)
 
 void sr_backup_undo(const struct sr_backup *backup)
 {
+    sr_check(backup->is_put); /* or its names may be those of another backup */
     struct sr_err ignored = {0};
     int status = sr_target_remove(backup->target, backup->manifest_name, &ignored);
     /* If the manifest cannot be removed, keep its archive too. Pruning removes both later. */

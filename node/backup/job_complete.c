@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "node/backup/job_internal.h"
 #include "proto/level.h"
@@ -69,6 +70,7 @@ static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
 int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
                  bool go_on, struct sr_err *err)
 {
+    sr_check(backup->is_put && backup->kind == job->kind);
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     Strongroom__OffsiteComplete done = STRONGROOM__OFFSITE_COMPLETE__INIT;
     uint8_t keys[SR_KEY_ID_BYTES];

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 
@@ -267,6 +268,7 @@ static int make_wanted_backup(struct sr_backup_job *job, struct sr_backup *backu
 void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
              const Strongroom__OffsiteClaim *claim)
 {
+    sr_check(claim->kind == job->kind);
     const struct sr_backup_context *context = job->context;
     struct sr_backup backup = {
         .context = context,

@@ -173,6 +173,7 @@ static void *run_tests(void *arg)
 
 void sr_restore_tests_start(struct sr_restore_tests *tests)
 {
+    sr_check(!tests->running);
     tests->running = true;
     sr_check(pthread_create(&tests->thread, NULL, run_tests, tests) == 0);
 }

@@ -157,6 +157,7 @@ static void start_thread(struct sr_backup_scheduler *scheduler, struct sr_backup
 
 void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
 {
+    sr_check(scheduler->thread_count == 0);
     start_thread(scheduler, NULL);
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         start_thread(scheduler, &scheduler->jobs[i]);

@@ -326,6 +326,7 @@ struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_
 
 void sr_join_server_set_consensus(struct sr_join_server *server, struct sr_consensus *consensus)
 {
+    sr_check(atomic_load(&server->consensus) == NULL); /* only once */
     atomic_store(&server->consensus, consensus);
 }
 

@@ -12,6 +12,7 @@
 
 #include <inttypes.h>
 
+#include "base/check.h"
 #include "base/log.h"
 #include "proto/rpc.pb-c.h"
 
@@ -96,6 +97,7 @@ void sr_replica_check_tick(struct sr_replica_check *check,
                            const struct sr_controller_options *options, uint64_t now_ms, bool leads,
                            const Strongroom__ClusterRecord *record)
 {
+    sr_check(record->epoch > 0);
     struct sr_store_check ours;
     if (!leads) {
         check->checking_index = 0;

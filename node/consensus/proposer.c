@@ -6,6 +6,7 @@
 #include "node/consensus/proposer.h"
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/clock.h"
 #include "proto/command.h"
 #include "proto/level.h"
@@ -50,6 +51,7 @@ void sr_proposer_free(struct sr_proposer *proposer)
 
 void sr_proposer_start(struct sr_proposer *proposer, struct sr_consensus *consensus)
 {
+    sr_check(atomic_load(&proposer->consensus) == NULL); /* only once */
     atomic_store(&proposer->consensus, consensus);
 }
 

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "base/check.h"
 #include "node/consensus/core/log_begin.h"
 #include "node/datadir/joined.h"
 #include "storage/keys/seal.h"
@@ -97,6 +98,7 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
 
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create)
 {
+    sr_check(create->dir.lock_fd >= 0); /* begun, and not ended */
     return (struct sr_snapshot_writer_options){.dir = create->dir.state_path,
                                                .keyring = create->dir.keyring,
                                                .cluster_id = create->dir.cluster_id,
@@ -145,6 +147,7 @@ static int make_log(const struct sr_create *create, const struct sr_store_point 
 
 int sr_create_end(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err)
 {
+    sr_check(create->dir.lock_fd >= 0); /* begun, and not ended */
     struct sr_store_point point = {0};
     int status = read_point(create, &point, err);
     if (status == SR_OK) {

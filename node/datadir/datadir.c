@@ -338,6 +338,7 @@ int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *re
 
 int sr_datadir_mark_started(struct sr_datadir *dir, struct sr_err *err)
 {
+    sr_check(dir->lock_fd >= 0); /* only who has the lock may write */
     if (dir->started) {
         return SR_OK;
     }

@@ -135,6 +135,7 @@ void sr_sender_slot_set(struct sr_sender_slots *slots, struct sr_sender_slot *sl
 bool sr_sender_slot_sent(struct sr_sender_slots *slots, struct sr_sender_slot *slot, size_t bytes)
 {
     pthread_mutex_lock(&slots->mutex);
+    sr_check(slot->is_used);
     slot->bytes += bytes;
     bool is_claimed = slot->is_claimed;
     pthread_mutex_unlock(&slots->mutex);

@@ -80,6 +80,7 @@ struct sr_snapshots *sr_snapshots_start(const struct sr_snapshots_options *optio
 
 void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consensus *consensus)
 {
+    sr_check(atomic_load(&snapshots->receiver) == NULL); /* only once */
     const struct sr_config *config = snapshots->options.config;
     const struct sr_datadir *dir = snapshots->options.dir;
     struct sr_snapshot_receiver_options receiver = {

@@ -54,6 +54,7 @@ void sr_core_reads_applied(struct sr_core *core)
 void sr_core_reads_take_index(struct sr_core *core, uint64_t index,
                               const Strongroom__ReadIndexReply *reply)
 {
+    sr_check(core->reads.asking);
     struct sr_core_reads *reads = &core->reads;
     /* Never use a lower index than an earlier round of this term, so that ready stays in order. */
     reads->ready_index = index > reads->ready_index ? index : reads->ready_index;

@@ -10,6 +10,7 @@
 void sr_core_reads_tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t round,
                               bool refused)
 {
+    sr_check(refused || (peer->read_asked && peer->read_round == round));
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
     reply.round = round;
     reply.refused = refused;
@@ -30,6 +31,7 @@ void sr_core_reads_tell_index(struct sr_core *core, struct sr_core_peer *peer, u
 
 void sr_core_reads_probe(struct sr_core *core)
 {
+    sr_check(core->reads.asking && core->reads.asked_leader == 0);
     Strongroom__TermProbe message = STRONGROOM__TERM_PROBE__INIT;
     message.round = core->reads.round;
     message.term = core->reads.term;
@@ -130,6 +132,7 @@ static void finish_round(struct sr_core *core)
 
 void sr_core_reads_lead(struct sr_core *core)
 {
+    sr_check(sr_core_leads(core));
     struct sr_core_reads *reads = &core->reads;
     /* sr_core_leadership_notice ran before in this turn, so floor belongs to this term. */
     if (reads->asking && reads->term != raft_current_term(&core->raft)) {
