@@ -27,6 +27,8 @@ struct check_index {
     uint64_t state;    /* hash of the state when it was applied */
     uint64_t outcomes; /* hash of its answers */
     int64_t revision;
+    int64_t model_revision; /* what the model has after it */
+    int64_t model_compacted;
 };
 
 struct check_member {

@@ -54,6 +54,7 @@ static void note_commands(struct world *world, const struct check_entry *entry)
     }
     while (sr_batch_next(&batch, &command)) {
         check_once_applied(world, entry->index, command);
+        model_apply(world, batch.term, command);
     }
 }
 
@@ -67,6 +68,8 @@ void check_entry(struct member *member, const struct check_entry *entry)
     if (known->entry == 0) {
         known->entry = hash;
         note_commands(world, entry);
+        known->model_revision = world->model.revision;
+        known->model_compacted = world->model.compacted;
     } else if (known->entry != hash) {
         world_violate(world, "P5: member %zu has another entry at %llu", member->at + 1,
                       (unsigned long long)entry->index);

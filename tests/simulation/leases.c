@@ -28,7 +28,7 @@ static const char *key_of(const struct lease_holder *holder)
 static struct member *any_member(struct world *world)
 {
     struct member *member = &world->members[world_random(world, world->count)];
-    return member->alive && !member->paused && !member->failed ? member : NULL;
+    return member_serves(member) ? member : NULL;
 }
 
 static void propose(struct world *world, struct member *member, Strongroom__Command *command)

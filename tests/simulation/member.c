@@ -255,6 +255,7 @@ static void vanish(struct member *member)
     struct world *world = member->world;
     member->alive = false; /* first: what the core says now, nobody hears */
     clients_member_gone(world, member);
+    watchers_member_gone(member);
     member_log_crash(member);
     sr_core_stop(member->core);
     member->core = NULL;

@@ -116,6 +116,12 @@ void member_crash(struct member *member, bool power);
 /* Hand over leadership, then stop in order. */
 void member_stop(struct member *member);
 
+/* Whether it can be asked now. */
+static inline bool member_serves(const struct member *member)
+{
+    return member->alive && !member->paused && !member->failed;
+}
+
 /* Inputs of the core. */
 void member_receive(struct member *member, uint64_t from, const struct sr_frame *frame);
 void member_link(struct member *member, uint64_t to, bool up);

@@ -185,6 +185,7 @@ static void apply_one(struct member *member)
     } else if (is_new) {
         member->entries_applied++;
         check_state(member);
+        model_check(member);
         roster_applied(member);
         leases_applied(member);
     }

@@ -167,6 +167,12 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.snapshots += summary->snapshots;
     totals->sum.set_backs += summary->set_backs;
     totals->sum.changes += summary->changes;
+    totals->sum.renewals += summary->renewals;
+    totals->sum.leases += summary->leases;
+    totals->sum.watched.events += summary->watched.events;
+    totals->sum.watched.by_leases += summary->watched.by_leases;
+    totals->sum.watched.resumed += summary->watched.resumed;
+    totals->sum.watched.compacted += summary->watched.compacted;
 }
 
 static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals)
@@ -207,15 +213,20 @@ static void report(const struct totals *totals, double seconds)
     const struct world_summary *sum = &totals->sum;
     printf("%llu seeds, %llu failed: %llu operations acknowledged (%llu reads), %llu unknown, "
            "%llu entries applied, %llu starts, %llu leaders, %llu faults, %llu changes of members, "
-           "%llu images, %llu members set back, "
-           "%.0f simulated seconds in %.1f (%.0f a second)\n",
+           "%llu images, %llu members set back, ",
            (unsigned long long)totals->seeds, (unsigned long long)totals->failed,
            (unsigned long long)sum->acknowledged, (unsigned long long)sum->reads,
            (unsigned long long)sum->unknown, (unsigned long long)sum->entries,
            (unsigned long long)sum->starts, (unsigned long long)sum->leaders,
            (unsigned long long)sum->faults, (unsigned long long)sum->changes,
-           (unsigned long long)sum->snapshots, (unsigned long long)sum->set_backs,
-           (double)sum->virtual_ms / 1000, seconds, (double)sum->virtual_ms / 1000 / seconds);
+           (unsigned long long)sum->snapshots, (unsigned long long)sum->set_backs);
+    printf("%llu renewals, %llu leases ended, ", (unsigned long long)sum->renewals,
+           (unsigned long long)sum->leases);
+    printf("%llu events watched (%llu by leases), %llu watches resumed, %llu compacted, ",
+           (unsigned long long)sum->watched.events, (unsigned long long)sum->watched.by_leases,
+           (unsigned long long)sum->watched.resumed, (unsigned long long)sum->watched.compacted);
+    printf("%.0f simulated seconds in %.1f (%.0f a second)\n", (double)sum->virtual_ms / 1000,
+           seconds, (double)sum->virtual_ms / 1000 / seconds);
 }
 
 int main(int argc, char **argv)

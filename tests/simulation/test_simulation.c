@@ -58,6 +58,10 @@ static void a_life_is_not_idle(void **state)
         sum.unknown += one.unknown;
         sum.renewals += one.renewals;
         sum.leases += one.leases;
+        sum.watched.events += one.watched.events;
+        sum.watched.by_leases += one.watched.by_leases;
+        sum.watched.resumed += one.watched.resumed;
+        sum.watched.compacted += one.watched.compacted;
     }
     assert_true(sum.acknowledged > 1000);
     assert_true(sum.reads > 300);
@@ -66,6 +70,10 @@ static void a_life_is_not_idle(void **state)
     assert_true(sum.unknown > 0);
     assert_true(sum.renewals > 100);
     assert_true(sum.leases > 10);
+    assert_true(sum.watched.events > 1000);
+    assert_true(sum.watched.by_leases > 5);
+    assert_true(sum.watched.resumed > 50);
+    assert_true(sum.watched.compacted > 10);
 }
 
 static void members_come_and_snapshots_are_taken(void **state)
@@ -150,6 +158,24 @@ static void a_member_that_forgets_and_votes_is_found(void **state)
     is_found(SR_GUARD_RECALL, 0, 200, ""); /* which rule breaks first differs */
 }
 
+static void a_lost_event_is_found(void **state)
+{
+    (void)state;
+    is_found(0, WORLD_BUG_WATCH_SKIPS, 10, "an event is lost");
+}
+
+static void a_doubled_event_is_found(void **state)
+{
+    (void)state;
+    is_found(0, WORLD_BUG_WATCH_REPEATS, 10, "an event is doubled");
+}
+
+static void a_compaction_that_is_not_told_is_found(void **state)
+{
+    (void)state;
+    is_found(0, WORLD_BUG_WATCH_GAPS, 10, "an event is lost");
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -190,6 +216,9 @@ int main(void)
         cmocka_unit_test(a_state_ahead_of_its_log_is_found),
         cmocka_unit_test(a_log_released_too_early_is_found),
         cmocka_unit_test(a_member_that_forgets_and_votes_is_found),
+        cmocka_unit_test(a_lost_event_is_found),
+        cmocka_unit_test(a_doubled_event_is_found),
+        cmocka_unit_test(a_compaction_that_is_not_told_is_found),
         cmocka_unit_test(who_is_set_back_follows_no_leader_that_slept),
     };
 #ifdef __SANITIZE_ADDRESS__

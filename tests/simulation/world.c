@@ -13,14 +13,19 @@
 
 /* ---- random numbers, trace, verdict ---- */
 
-uint64_t world_random(struct world *world, uint64_t below)
+uint64_t world_random_of(uint64_t *state, uint64_t below)
 {
     /* splitmix64 */
-    world->random += 0x9e3779b97f4a7c15u;
-    uint64_t z = world->random;
+    *state += 0x9e3779b97f4a7c15u;
+    uint64_t z = *state;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
     z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
     return below == 0 ? 0 : (z ^ (z >> 31)) % below;
+}
+
+uint64_t world_random(struct world *world, uint64_t below)
+{
+    return world_random_of(&world->random, below);
 }
 
 bool world_chance(struct world *world, uint64_t times)
@@ -90,6 +95,7 @@ static void step(struct world *world, uint64_t end_ns)
     }
     clients_step(world);
     leases_step(world);
+    watchers_step(world);
     faults_step(world);
     roster_step(world);
 }
@@ -130,6 +136,8 @@ static void open_world(struct world *world, const struct world_options *options)
         .random = options->seed * 0x2545f4914f6cdd1du + options->members,
         .now_ns = 1000 * WORLD_MS,
         .count = options->members,
+        .model = {.revision = 1},
+        .watchers = {.random = options->seed},
     };
     network_init(world);
     clients_init(world);
@@ -156,6 +164,7 @@ static void close_world(struct world *world)
     }
     network_close(world);
     history_close(&world->history);
+    model_close(&world->model);
     check_close(&world->check);
 }
 
@@ -214,7 +223,8 @@ static void settle(struct world *world)
 
 static void check_all(struct world *world)
 {
-    void (*const checks[])(struct world * world) = {check_durable, check_order, check_once};
+    void (*const checks[])(struct world * world) = {check_durable, check_order, check_once,
+                                                    watchers_finish};
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && !world_is_broken(world); i++) {
         checks[i](world);
     }
@@ -236,6 +246,7 @@ static void summarise(const struct world *world, struct world_summary *ret)
         .changes = world->roster.asked,
         .renewals = world->leases.renewed,
         .leases = world->leases.ended,
+        .watched = world->watchers.counts,
     };
     memcpy(ret->violation, world->violation, sizeof(ret->violation));
     for (size_t i = 0; i < world->count; i++) {

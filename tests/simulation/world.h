@@ -15,6 +15,8 @@
  *   network   links between members                                       network.c
  *   clients   operations and their history                                clients.c, history.c
  *   leases    who holds one, and that none ends too early                leases.c
+ *   model     the events that the log must have made                      model.c
+ *   watchers  who reads events, and that they are those                   watchers.c
  *   faults    what goes wrong, and when                                   faults.c
  *   roster    members that come and go                              roster.c
  *   checks    the rules                                                   check_*.c
@@ -32,8 +34,10 @@
 #include "tests/simulation/history.h"
 #include "tests/simulation/leases.h"
 #include "tests/simulation/member.h"
+#include "tests/simulation/model.h"
 #include "tests/simulation/network.h"
 #include "tests/simulation/roster.h"
+#include "tests/simulation/watchers.h"
 
 #define WORLD_MEMBERS_MAX 5
 #define WORLD_MS          UINT64_C(1000000) /* in nanoseconds */
@@ -47,6 +51,9 @@ enum world_bug {
     WORLD_BUG_NO_REQUEST_IDS = 1 << 1, /* a retried command takes effect again */
     WORLD_BUG_LYING_DISK = 1 << 2,     /* a sync that does nothing */
     WORLD_BUG_STALE_VIEW = 1 << 3,     /* a linearizable read is served before it is confirmed */
+    WORLD_BUG_WATCH_SKIPS = 1 << 4,    /* a watch is resumed one revision too late */
+    WORLD_BUG_WATCH_REPEATS = 1 << 5,  /* or one too early */
+    WORLD_BUG_WATCH_GAPS = 1 << 6,     /* a watcher reads on through what is compacted */
 };
 
 struct world_options {
@@ -69,6 +76,8 @@ struct world {
     struct clients clients;
     struct history history;
     struct leases leases;
+    struct model model;
+    struct watchers watchers;
     struct faults faults;
     struct roster roster;
     struct check check;
@@ -99,6 +108,7 @@ struct world_summary {
     uint64_t changes; /* of members, asked for */
     uint64_t renewals;
     uint64_t leases; /* that ended */
+    struct watch_counts watched;
     char violation[512];
 };
 
@@ -109,6 +119,8 @@ bool world_run(const struct world_options *options, struct world_summary *ret);
 
 /* 0 .. below - 1; 0 for 0. */
 uint64_t world_random(struct world *world, uint64_t below);
+/* The same from another sequence of numbers. */
+uint64_t world_random_of(uint64_t *state, uint64_t below);
 /* True once in @times. */
 bool world_chance(struct world *world, uint64_t times);
 /* From @least to @most, most of them near @least. */
