@@ -34,8 +34,8 @@ void check_once_applied(struct world *world, uint64_t index, struct sr_bytes pac
     uint64_t sequence = command->sequence;
     uint64_t origin = command->origin;
     strongroom__command__free_unpacked(command, NULL);
-    if (origin == 0 || origin == LEASES_ORIGIN) {
-        return; /* leases have a rule of their own */
+    if (origin == 0 || origin == LEASES_ORIGIN || origin == USERS_ORIGIN) {
+        return; /* leases and users have rules of their own */
     }
     if (sequence >= history->attempt_count || history->attempts[sequence].origin != origin) {
         world_violate(world, "P3: entry %llu has a command that nobody sent",
@@ -58,7 +58,7 @@ void check_once_outcome(struct world *world, const struct sr_outcome *outcome)
 {
     struct history *history = &world->history;
     if (outcome->origin == 0 || outcome->origin == LEASES_ORIGIN ||
-        outcome->sequence >= history->attempt_count) {
+        outcome->origin == USERS_ORIGIN || outcome->sequence >= history->attempt_count) {
         return; /* found already when the entry was looked at */
     }
     struct op *op = history_op(history, history->attempts[outcome->sequence].op);

@@ -175,6 +175,7 @@ static void propose(struct world *world, struct client *client, struct member *m
 {
     struct request_source source = {.origin = member->origin,
                                     .sequence = client->sequence,
+                                    .caller = users_root(world),
                                     .with_id = client->with_id,
                                     .value_bytes = world_random(world, world->clients.value_bytes)};
     int64_t back = (int64_t)world_random(world, 30);

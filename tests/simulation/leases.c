@@ -35,6 +35,7 @@ static void propose(struct world *world, struct member *member, Strongroom__Comm
 {
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     command->origin = LEASES_ORIGIN;
+    command->user = users_root(world);
     command->sequence = ++world->leases.sequence;
     proposal->origin = command->origin;
     proposal->sequence = command->sequence;

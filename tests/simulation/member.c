@@ -77,6 +77,8 @@ static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error err
 {
     if (read->leases != NULL) {
         leases_told(arg, read, error == SR_API_NONE);
+    } else if (read->origin == USERS_ORIGIN) {
+        users_read_done(arg, read, error == SR_API_NONE);
     } else {
         env_answer(arg, read->origin, read->sequence, error, read->index);
     }
@@ -239,6 +241,7 @@ bool member_start(struct member *member)
         return false;
     }
     member->alive = true;
+    member->access = sr_access_new();
     member->tick_at_ns = world->now_ns + world_random(world, TICK_NS);
     world_trace(
         world, "member %zu starts: entries %llu to %llu, state at %llu, term %llu", member->at + 1,
@@ -256,6 +259,7 @@ static void vanish(struct member *member)
     member->alive = false; /* first: what the core says now, nobody hears */
     clients_member_gone(world, member);
     watchers_member_gone(member);
+    sr_access_free(member->access);
     member_log_crash(member);
     sr_core_stop(member->core);
     member->core = NULL;

@@ -16,6 +16,7 @@
 #include "node/datadir/install.h"
 #include "storage/mvcc/store.h"
 #include "storage/mvcc/view.h"
+#include "storage/state/users.h"
 #include "tests/simulation/disk.h"
 #include "tests/simulation/roster.h"
 
@@ -58,8 +59,9 @@ struct member {
     struct sr_consensus_metrics metrics;
     struct sr_raftlog *log;
     struct sr_store *store;
-    uint64_t origin; /* of commands taken in this run */
-    bool curious;    /* builds every answer, not only its own clients' */
+    struct sr_access *access; /* as a client loop has one; only while it is alive */
+    uint64_t origin;          /* of commands taken in this run */
+    bool curious;             /* builds every answer, not only its own clients' */
     uint64_t tick_at_ns;
     struct member_pace pace;
     struct {

@@ -88,7 +88,7 @@ static void freeze(struct member *member, bool force)
 static bool wanted(void *arg, uint64_t origin)
 {
     const struct member *member = arg;
-    return member->curious || origin == member->origin;
+    return member->curious || origin == member->origin || origin == USERS_ORIGIN;
 }
 
 static void deliver(void *arg, struct sr_outcome *outcome)
@@ -97,6 +97,8 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     check_outcome(member, outcome);
     if (outcome->origin == member->origin) {
         clients_outcome(member, outcome);
+    } else if (outcome->origin == USERS_ORIGIN) {
+        users_outcome(member, outcome);
     }
 }
 

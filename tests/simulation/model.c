@@ -225,7 +225,13 @@ void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
 {
     Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
     sr_check(command != NULL);
-    execute_once(world, command, term);
+    if (command->origin == USERS_ORIGIN) {
+        struct user_attempt *attempt = users_logged(world, command->sequence);
+        attempt->revision =
+            attempt->succeeds ? execute_once(world, command, term) : world->model.revision;
+    } else {
+        execute_once(world, command, term);
+    }
     strongroom__command__free_unpacked(command, NULL);
 }
 

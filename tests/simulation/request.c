@@ -133,6 +133,7 @@ void request_pack(const struct op *op, const struct request_source *source, stru
     command.origin = source->origin;
     command.sequence = source->sequence;
     command.actor = actor;
+    command.user = source->caller;
     sr_put_u64(id, op->number);
     if (source->with_id) {
         command.request_id = (ProtobufCBinaryData){sizeof(id), id};

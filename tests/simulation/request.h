@@ -6,12 +6,13 @@
 #define SR_TESTS_SIMULATION_REQUEST_H
 
 #include "base/buf.h"
-#include "proto/rpc.pb-c.h"
+#include "proto/command.pb-c.h"
 #include "tests/simulation/history.h"
 
 struct request_source {
     uint64_t origin;
     uint64_t sequence;
+    Strongroom__Caller *caller;
     bool with_id; /* the operation's number is the id */
     size_t value_bytes;
     int64_t revision; /* of a compaction */

@@ -33,7 +33,7 @@ struct totals {
 static const char usage[] =
     "usage: simulate --seed N [--seeds COUNT | --seconds S] [--nodes 3|5] [--ms T] [--trace]\n"
     "                [--twice] [--guards-off MASK] [--bugs MASK] [--logs]\n"
-    "  --seed N        the first seed (1)\n"
+    "  --seed N        the first seed (1); even ones have authentication on\n"
     "  --seeds COUNT   how many, one after the other (1)\n"
     "  --seconds S     as many as that takes, by the clock on the wall\n"
     "  --nodes N       members (by the seed: 3 or 5)\n"
@@ -173,6 +173,11 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.watched.by_leases += summary->watched.by_leases;
     totals->sum.watched.resumed += summary->watched.resumed;
     totals->sum.watched.compacted += summary->watched.compacted;
+    totals->sum.calls.changes += summary->calls.changes;
+    totals->sum.calls.permitted += summary->calls.permitted;
+    totals->sum.calls.refused += summary->calls.refused;
+    totals->sum.calls.overtaken += summary->calls.overtaken;
+    totals->sum.calls.withheld += summary->calls.withheld;
 }
 
 static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals)
@@ -181,6 +186,7 @@ static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals
     struct world_summary summary;
     struct world_summary again;
     options.seed = seed;
+    options.users = seed % 2 == 0;
     options.dir = directory;
     if (options.members == 0) {
         options.members = seed % 3 == 0 ? 5 : 3;
@@ -225,6 +231,11 @@ static void report(const struct totals *totals, double seconds)
     printf("%llu events watched (%llu by leases), %llu watches resumed, %llu compacted, ",
            (unsigned long long)sum->watched.events, (unsigned long long)sum->watched.by_leases,
            (unsigned long long)sum->watched.resumed, (unsigned long long)sum->watched.compacted);
+    printf("%llu changes of rights, %llu calls permitted, %llu refused (%llu in a race, "
+           "%llu after a first success), ",
+           (unsigned long long)sum->calls.changes, (unsigned long long)sum->calls.permitted,
+           (unsigned long long)sum->calls.refused, (unsigned long long)sum->calls.overtaken,
+           (unsigned long long)sum->calls.withheld);
     printf("%.0f simulated seconds in %.1f (%.0f a second)\n", (double)sum->virtual_ms / 1000,
            seconds, (double)sum->virtual_ms / 1000 / seconds);
 }

@@ -15,11 +15,13 @@
 
 static char directory[64];
 
-static struct world_summary life(uint64_t seed, size_t members, uint32_t guards_off, uint32_t bugs)
+static struct world_summary life_with(bool users, uint64_t seed, size_t members,
+                                      uint32_t guards_off, uint32_t bugs)
 {
     struct world_options options = {.seed = seed,
                                     .members = members,
                                     .ms = 10000,
+                                    .users = users,
                                     .guards_off = guards_off,
                                     .bugs = bugs,
                                     .dir = directory};
@@ -28,14 +30,20 @@ static struct world_summary life(uint64_t seed, size_t members, uint32_t guards_
     return summary;
 }
 
+/* As simulate has it. */
+static struct world_summary life(uint64_t seed, size_t members)
+{
+    return life_with(seed % 2 == 0, seed, members, 0, 0);
+}
+
 static void a_seed_gives_one_life(void **state)
 {
     (void)state;
     uint64_t before = 0;
     for (uint64_t seed = 1; seed <= 6; seed++) {
         size_t members = seed % 3 == 0 ? 5 : 3;
-        struct world_summary first = life(seed, members, 0, 0);
-        struct world_summary second = life(seed, members, 0, 0);
+        struct world_summary first = life(seed, members);
+        struct world_summary second = life(seed, members);
         assert_string_equal(first.violation, "");
         assert_int_equal(first.trace_hash, second.trace_hash);
         assert_int_equal(first.trace_lines, second.trace_lines);
@@ -50,7 +58,7 @@ static void a_life_is_not_idle(void **state)
     (void)state;
     struct world_summary sum = {0};
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct world_summary one = life(seed, 3, 0, 0);
+        struct world_summary one = life(seed, 3);
         sum.acknowledged += one.acknowledged;
         sum.reads += one.reads;
         sum.starts += one.starts;
@@ -62,6 +70,11 @@ static void a_life_is_not_idle(void **state)
         sum.watched.by_leases += one.watched.by_leases;
         sum.watched.resumed += one.watched.resumed;
         sum.watched.compacted += one.watched.compacted;
+        sum.calls.changes += one.calls.changes;
+        sum.calls.permitted += one.calls.permitted;
+        sum.calls.refused += one.calls.refused;
+        sum.calls.overtaken += one.calls.overtaken;
+        sum.calls.withheld += one.calls.withheld;
     }
     assert_true(sum.acknowledged > 1000);
     assert_true(sum.reads > 300);
@@ -74,6 +87,11 @@ static void a_life_is_not_idle(void **state)
     assert_true(sum.watched.by_leases > 5);
     assert_true(sum.watched.resumed > 50);
     assert_true(sum.watched.compacted > 10);
+    assert_true(sum.calls.changes > 100);
+    assert_true(sum.calls.permitted > 100);
+    assert_true(sum.calls.refused > 100);
+    assert_true(sum.calls.overtaken > 0);
+    assert_true(sum.calls.withheld > 0);
 }
 
 static void members_come_and_snapshots_are_taken(void **state)
@@ -81,7 +99,7 @@ static void members_come_and_snapshots_are_taken(void **state)
     (void)state;
     struct world_summary sum = {0};
     for (uint64_t seed = 1; seed <= 12; seed++) {
-        struct world_summary one = life(seed, 5, 0, 0);
+        struct world_summary one = life(seed, 5);
         assert_string_equal(one.violation, "");
         sum.changes += one.changes;
         sum.snapshots += one.snapshots;
@@ -90,11 +108,13 @@ static void members_come_and_snapshots_are_taken(void **state)
     assert_true(sum.snapshots >= 1);
 }
 
-/* Within @seeds lives some rule is broken, and the first one that is says @what. */
+/* Within @seeds lives some rule is broken, and the first one that is says @what. Users are
+ * there for their own bugs only: their rule would find some of the others first. */
 static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const char *what)
 {
     for (uint64_t seed = 1; seed <= seeds; seed++) {
-        struct world_summary summary = life(seed, 3, guards_off, bugs);
+        struct world_summary summary =
+            life_with(bugs >= WORLD_BUG_GATE_ONLY, seed, 3, guards_off, bugs);
         if (summary.violation[0] != 0) {
             printf("found with seed %llu: %s\n", (unsigned long long)seed, summary.violation);
             assert_non_null(strstr(summary.violation, what));
@@ -176,6 +196,30 @@ static void a_compaction_that_is_not_told_is_found(void **state)
     is_found(0, WORLD_BUG_WATCH_GAPS, 10, "an event is lost");
 }
 
+static void a_write_that_outlives_its_permission_is_found(void **state)
+{
+    (void)state;
+    is_found(0, WORLD_BUG_GATE_ONLY, 30, "without permission");
+}
+
+static void a_write_that_outlives_its_password_is_found(void **state)
+{
+    (void)state;
+    is_found(0, WORLD_BUG_OLD_PASSWORD, 30, "without permission");
+}
+
+static void a_read_that_outlives_its_permission_is_found(void **state)
+{
+    (void)state;
+    is_found(0, WORLD_BUG_HASTY_READ, 30, "P9: read");
+}
+
+static void a_refusal_by_a_member_that_lags_is_found(void **state)
+{
+    (void)state;
+    is_found(0, WORLD_BUG_HASTY_REFUSAL, 30, "wrongly refused");
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -189,7 +233,7 @@ static int set_up(void **state)
 static void who_is_set_back_follows_no_leader_that_slept(void **state)
 {
     (void)state;
-    struct world_summary summary = life(5045, 3, 0, 0);
+    struct world_summary summary = life(5045, 3);
     assert_true(summary.set_backs > 0);
     assert_string_equal(summary.violation, "");
 }
@@ -219,6 +263,10 @@ int main(void)
         cmocka_unit_test(a_lost_event_is_found),
         cmocka_unit_test(a_doubled_event_is_found),
         cmocka_unit_test(a_compaction_that_is_not_told_is_found),
+        cmocka_unit_test(a_write_that_outlives_its_permission_is_found),
+        cmocka_unit_test(a_write_that_outlives_its_password_is_found),
+        cmocka_unit_test(a_read_that_outlives_its_permission_is_found),
+        cmocka_unit_test(a_refusal_by_a_member_that_lags_is_found),
         cmocka_unit_test(who_is_set_back_follows_no_leader_that_slept),
     };
 #ifdef __SANITIZE_ADDRESS__

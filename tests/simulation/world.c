@@ -82,6 +82,7 @@ static void step(struct world *world, uint64_t end_ns)
     }
     world_earlier(&next, clients_next(world));
     world_earlier(&next, leases_next(world));
+    world_earlier(&next, users_next(world));
     world_earlier(&next, faults_next(world));
     world_earlier(&next, roster_next(world));
     if (next > end_ns) {
@@ -95,6 +96,7 @@ static void step(struct world *world, uint64_t end_ns)
     }
     clients_step(world);
     leases_step(world);
+    users_step(world);
     watchers_step(world);
     faults_step(world);
     roster_step(world);
@@ -138,6 +140,7 @@ static void open_world(struct world *world, const struct world_options *options)
         .count = options->members,
         .model = {.revision = 1},
         .watchers = {.random = options->seed},
+        .users = {.active = options->users},
     };
     network_init(world);
     clients_init(world);
@@ -165,6 +168,7 @@ static void close_world(struct world *world)
     network_close(world);
     history_close(&world->history);
     model_close(&world->model);
+    users_close(&world->users);
     check_close(&world->check);
 }
 
@@ -206,6 +210,7 @@ static void settle(struct world *world)
     world->roster.leaving = true;
     world->clients.leaving = true;
     world->leases.leaving = true;
+    world->users.active = false;
     if (!world_run_until(world, SETTLE_MS, at_rest)) {
         world_violate(world,
                       "clients get no answers from a cluster that is whole, or leases do not end");
@@ -247,6 +252,7 @@ static void summarise(const struct world *world, struct world_summary *ret)
         .renewals = world->leases.renewed,
         .leases = world->leases.ended,
         .watched = world->watchers.counts,
+        .calls = world->users.counts,
     };
     memcpy(ret->violation, world->violation, sizeof(ret->violation));
     for (size_t i = 0; i < world->count; i++) {

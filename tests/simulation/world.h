@@ -17,6 +17,7 @@
  *   leases    who holds one, and that none ends too early                leases.c
  *   model     the events that the log must have made                      model.c
  *   watchers  who reads events, and that they are those                   watchers.c
+ *   users     who may do what, and that nobody does more                  users*.c, rights.c
  *   faults    what goes wrong, and when                                   faults.c
  *   roster    members that come and go                              roster.c
  *   checks    the rules                                                   check_*.c
@@ -37,6 +38,7 @@
 #include "tests/simulation/model.h"
 #include "tests/simulation/network.h"
 #include "tests/simulation/roster.h"
+#include "tests/simulation/users.h"
 #include "tests/simulation/watchers.h"
 
 #define WORLD_MEMBERS_MAX 5
@@ -54,12 +56,17 @@ enum world_bug {
     WORLD_BUG_WATCH_SKIPS = 1 << 4,    /* a watch is resumed one revision too late */
     WORLD_BUG_WATCH_REPEATS = 1 << 5,  /* or one too early */
     WORLD_BUG_WATCH_GAPS = 1 << 6,     /* a watcher reads on through what is compacted */
+    WORLD_BUG_GATE_ONLY = 1 << 7,      /* what is permitted when it is sent is not checked again */
+    WORLD_BUG_OLD_PASSWORD = 1 << 8,   /* a command does not say which password it rests on */
+    WORLD_BUG_HASTY_READ = 1 << 9,     /* a read is permitted before its read index */
+    WORLD_BUG_HASTY_REFUSAL = 1 << 10, /* a member refuses before it has caught up */
 };
 
 struct world_options {
     uint64_t seed;
     size_t members;      /* 3 or 5 */
     unsigned ms;         /* of virtual time with faults; then all is healed and checked */
+    bool users;          /* authentication is turned on */
     bool trace;          /* print it */
     uint32_t guards_off; /* enum sr_core_guard */
     uint32_t bugs;       /* enum world_bug */
@@ -78,6 +85,7 @@ struct world {
     struct leases leases;
     struct model model;
     struct watchers watchers;
+    struct users users;
     struct faults faults;
     struct roster roster;
     struct check check;
@@ -109,6 +117,7 @@ struct world_summary {
     uint64_t renewals;
     uint64_t leases; /* that ended */
     struct watch_counts watched;
+    struct user_counts calls;
     char violation[512];
 };
 

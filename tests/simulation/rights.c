@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A set of keys has two bits for each key: one for itself, one for all between it and the next.
+ */
+#include "tests/simulation/rights.h"
+
+static bool change_user(struct rights *rights, const struct call *call)
+{
+    struct rights_user *user = &rights->users[call->user];
+    bool had_role = user->has_role[call->role];
+    if ((user->password == 0) != (call->kind == CALL_ADD_USER)) {
+        return false;
+    }
+    switch (call->kind) {
+    case CALL_DELETE_USER:
+        *user = (struct rights_user){0};
+        return true;
+    case CALL_GRANT_ROLE:
+        user->has_role[call->role] = call->role == RIGHTS_ROOT || rights->roles[call->role].exists;
+        return user->has_role[call->role];
+    case CALL_REVOKE_ROLE:
+        user->has_role[call->role] = false;
+        return had_role;
+    default:
+        user->password = call->number;
+        return true;
+    }
+}
+
+static bool change_role(struct rights *rights, const struct call *call)
+{
+    struct rights_role *role = &rights->roles[call->role];
+    unsigned *granted = &role->granted[call->span.from][call->span.to];
+    if (role->exists == (call->kind == CALL_ADD_ROLE) ||
+        (call->kind == CALL_REVOKE && *granted == 0)) {
+        return false;
+    }
+    if (call->kind == CALL_GRANT || call->kind == CALL_REVOKE) {
+        *granted = call->kind == CALL_GRANT ? call->granted : 0;
+        return true;
+    }
+    *role = (struct rights_role){.exists = call->kind == CALL_ADD_ROLE};
+    for (size_t i = 0; i < RIGHTS_USERS; i++) {
+        rights->users[i].has_role[call->role] = false;
+    }
+    return true;
+}
+
+bool rights_change(struct rights *rights, const struct call *call)
+{
+    if (call->kind == CALL_ENABLE) {
+        rights->enabled = rights->users[RIGHTS_ROOT].has_role[RIGHTS_ROOT];
+        return rights->enabled;
+    }
+    return call->kind < CALL_ADD_ROLE ? change_user(rights, call) : change_role(rights, call);
+}
+
+static unsigned set_of(unsigned from, unsigned to)
+{
+    return from == to ? 1u << 2 * from : (1u << 2 * to) - (1u << 2 * from);
+}
+
+static unsigned set_of_role(const struct rights_role *role, unsigned right)
+{
+    unsigned set = 0;
+    for (unsigned from = 0; from < RIGHTS_KEYS; from++) {
+        for (unsigned to = from; to <= RIGHTS_KEYS; to++) {
+            set |= (role->granted[from][to] & right) != 0 ? set_of(from, to) : 0;
+        }
+    }
+    return set;
+}
+
+static bool may(const struct rights *rights, const struct rights_user *user, unsigned right,
+                unsigned set)
+{
+    for (size_t i = 0; i < RIGHTS_ROLES; i++) {
+        if (user->has_role[i]) {
+            set &= ~set_of_role(&rights->roles[i], right);
+        }
+    }
+    return set == 0 || user->has_role[RIGHTS_ROOT];
+}
+
+bool rights_permit(const struct rights *rights, const struct call *call)
+{
+    const struct rights_user *user = &rights->users[call->user];
+    if (!rights->enabled) {
+        return call->kind != CALL_LOGIN;
+    }
+    if (user->password == 0 || (call->password != 0 && call->password != user->password)) {
+        return false;
+    }
+    unsigned set =
+        set_of(call->span.from, call->kind == CALL_PUT ? call->span.from : call->span.to);
+    unsigned read = call->kind == CALL_READ || call->with_previous ? set : 0;
+    unsigned written = call->kind == CALL_READ ? 0 : set;
+    if (call->kind == CALL_NESTED) {
+        read |= set_of(call->compared, call->compared);
+        written |= call->beside < RIGHTS_KEYS ? set_of(call->beside, call->beside) : 0;
+    }
+    return call->kind == CALL_LOGIN ||
+           (may(rights, user, RIGHTS_READ, read) && may(rights, user, RIGHTS_WRITE, written));
+}

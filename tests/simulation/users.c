@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A command is judged at its place in the log. What a member decides by itself, after a read index,
+ * must have been right at some moment since it was asked.
+ *
+ * Unlike node/api, a member here proposes whatever a known user asks for. So it is apply alone that
+ * has to refuse it.
+ */
+#include "tests/simulation/users.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "tests/simulation/world.h"
+
+#define THINK_NS      (200 * WORLD_MS)
+#define PATIENCE_NS   (800 * WORLD_MS)
+#define MORE_ATTEMPTS 256
+
+void users_close(struct users *users)
+{
+    sr_free(users->attempts);
+}
+
+static void set(struct world *world, struct user *user, enum user_state state, uint64_t within_ns)
+{
+    user->state = state;
+    user->at_ns = world->now_ns + 1 + world_random(world, within_ns);
+}
+
+/* ---- The rule ---- */
+
+static void note_rights(const struct users *users, struct user *user)
+{
+    bool is_permitted = rights_permit(&users->rights, &user->call);
+    user->was_permitted = user->was_permitted || is_permitted;
+    user->was_forbidden = user->was_forbidden || !is_permitted;
+}
+
+static void misjudged(const struct member *member, const struct call *call, enum sr_api_error error)
+{
+    world_violate(member->world, "P9: %s %llu (kind %d, user \"%s\") at member %zu %s: error %d",
+                  call->kind == CALL_READ ? "read" : "command", (unsigned long long)call->number,
+                  (int)call->kind, users_name(call->user), member->at + 1,
+                  error == SR_API_NONE ? "succeeds without permission" : "is wrongly refused",
+                  (int)error);
+}
+
+struct user_attempt *users_logged(struct world *world, uint64_t sequence)
+{
+    struct users *users = &world->users;
+    sr_check(sequence < users->attempt_count);
+    struct user_attempt *attempt = &users->attempts[sequence];
+    if (attempt->is_logged) {
+        world_violate(world, "P3: an attempt of call %llu is in the log twice",
+                      (unsigned long long)attempt->call.number);
+    }
+    attempt->is_logged = true;
+    if (attempt->call.kind < CALL_ENABLE) {
+        attempt->succeeds = rights_permit(&users->rights, &attempt->call);
+        return attempt;
+    }
+    attempt->succeeds = rights_change(&users->rights, &attempt->call);
+    users->counts.changes += attempt->succeeds;
+    for (size_t i = 0; i < RIGHTS_USERS; i++) {
+        note_rights(users, &users->list[i]);
+    }
+    return attempt;
+}
+
+static void check_answer(const struct member *member, const struct sr_outcome *outcome)
+{
+    const struct user_attempt *attempt = &member->world->users.attempts[outcome->sequence];
+    if (attempt->succeeds != (outcome->error == SR_API_NONE)) {
+        misjudged(member, &attempt->call, outcome->error);
+    } else if (attempt->revision != outcome->revision) {
+        world_violate(member->world, "P3: call %llu is answered at revision %lld, not %lld",
+                      (unsigned long long)attempt->call.number, (long long)outcome->revision,
+                      (long long)attempt->revision);
+    }
+}
+
+/* ---- What users are told ---- */
+
+static void count(struct users *users, const struct user *user, bool good)
+{
+    users->counts.permitted += good && users->rights.enabled;
+    users->counts.refused += !good;
+    users->counts.overtaken += !good && user->was_permitted;
+    users->counts.withheld += !good && user->has_succeeded;
+}
+
+/* Half the answers to calls with a request id get lost on their way. */
+static void tell(struct world *world, struct user *user, enum sr_api_error error)
+{
+    bool good = error == SR_API_NONE;
+    world_trace(world, "call %llu: error %d", (unsigned long long)user->call.number, (int)error);
+    count(&world->users, user, good);
+    user->has_succeeded = user->has_succeeded || good;
+    if (good && user->call.kind == CALL_LOGIN) {
+        user->token = user->call.number;
+        user->password = user->call.password;
+    }
+    bool is_lost = user->call.with_id && world_chance(world, 2);
+    if (!is_lost && error == SR_API_INVALID_TOKEN) {
+        user->token = 0;
+    }
+    set(world, user, is_lost ? USER_AGAIN : USER_IDLE, THINK_NS);
+}
+
+static bool is_connected(const struct user *user)
+{
+    return user->member->alive && user->member->runs == user->run;
+}
+
+static struct user *who_waits(const struct member *member, uint64_t sequence)
+{
+    for (size_t i = 0; i < RIGHTS_USERS; i++) {
+        struct user *user = &member->world->users.list[i];
+        if (user->state == USER_WAITS && user->sequence == sequence && user->member == member &&
+            is_connected(user)) {
+            return user;
+        }
+    }
+    return NULL;
+}
+
+void users_outcome(struct member *member, const struct sr_outcome *outcome)
+{
+    struct user *user = who_waits(member, outcome->sequence);
+    check_answer(member, outcome);
+    if (user != NULL) {
+        tell(member->world, user, outcome->error);
+    }
+}
+
+void users_read_done(struct member *member, const struct sr_read *read, bool good)
+{
+    struct user *user = who_waits(member, read->sequence);
+    if (user != NULL) {
+        set(member->world, user, good ? USER_READY : USER_AGAIN, good ? WORLD_MS : THINK_NS);
+    }
+}
+
+/* ---- What a member does ---- */
+
+static uint64_t add_attempt(struct world *world, const struct member *member,
+                            const struct call *call)
+{
+    struct users *users = &world->users;
+    if (users->attempt_count % MORE_ATTEMPTS == 0) {
+        users->attempts = sr_realloc(users->attempts, (users->attempt_count + MORE_ATTEMPTS) *
+                                                          sizeof(*users->attempts));
+    }
+    world_trace(world, "call %llu of kind %d at member %zu: user %zu, role %zu, keys %u to %u",
+                (unsigned long long)call->number, (int)call->kind, member->at + 1, call->user,
+                call->role, call->span.from, call->span.to);
+    users->attempts[users->attempt_count] = (struct user_attempt){.call = *call};
+    return users->attempt_count++;
+}
+
+static void propose(struct member *member, uint64_t sequence, Strongroom__Caller *caller)
+{
+    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    proposal->origin = USERS_ORIGIN;
+    proposal->sequence = sequence;
+    users_pack(&member->world->users.attempts[sequence].call, caller, sequence, &proposal->command);
+    member_propose(member, proposal);
+}
+
+/* As service_identify of node/api. */
+static enum sr_api_error identify(const struct sr_access *access, const struct user *user,
+                                  Strongroom__Caller *ret)
+{
+    const char *name = users_name(user->call.user);
+    bool has_token = user->call.password != 0;
+    if (has_token) {
+        uint8_t token[SR_SESSION_TOKEN_BYTES] = {0};
+        sr_put_u64(token, user->token);
+        const struct sr_user_session *session = sr_access_session(access, token);
+        name = session == NULL ? "" : session->record->user;
+    }
+    const Strongroom__UserRecord *record = sr_access_user(access, name);
+    if (record == NULL) {
+        return has_token ? SR_API_INVALID_TOKEN : SR_API_USER_EMPTY;
+    }
+    ret->user = record->name;
+    ret->since = has_token ? record->since : 0;
+    return SR_API_NONE;
+}
+
+/* The user always has the password that this member knows, which may be an old one. */
+static enum sr_api_error check_password(const struct sr_access *access, struct call *call,
+                                        Strongroom__Caller *ret)
+{
+    const Strongroom__UserRecord *record = sr_access_user(access, users_name(call->user));
+    if (record == NULL) {
+        return SR_API_AUTHENTICATION_FAILED;
+    }
+    call->password = strtoull(record->hash, NULL, 10);
+    ret->user = record->name;
+    ret->since = record->since;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error gate(struct user *user, Strongroom__Caller *ret)
+{
+    struct sr_access *access = user->member->access;
+    Etcdserverpb__RangeRequest range = users_range(user->call.span);
+    (void)sr_access_catch_up(access, user->member->store);
+    if (user->call.kind == CALL_LOGIN) {
+        return check_password(access, &user->call, ret);
+    }
+    if (!sr_access_record(access)->enabled) {
+        return SR_API_NONE;
+    }
+    enum sr_api_error error = identify(access, user, ret);
+    bool is_denied = error == SR_API_NONE && user->call.kind == CALL_READ &&
+                     !sr_access_permits_range(access, ret->user, &range);
+    return is_denied ? SR_API_PERMISSION_DENIED : error;
+}
+
+static void wait_for(struct world *world, struct user *user, const struct call *call)
+{
+    user->sequence = add_attempt(world, user->member, call);
+    user->state = USER_WAITS;
+    user->at_ns = world->now_ns + PATIENCE_NS;
+}
+
+static void propose_for(struct world *world, struct user *user, Strongroom__Caller *caller)
+{
+    struct call call = user->call;
+    if (!sr_access_record(user->member->access)->enabled) {
+        call.user = RIGHTS_NOBODY; /* this member does not ask yet who it is */
+    }
+    if (world_has_bug(world, WORLD_BUG_GATE_ONLY) && call.kind != CALL_LOGIN &&
+        rights_permit(&world->users.rights, &call)) {
+        caller = users_root(world);
+    }
+    if (world_has_bug(world, WORLD_BUG_OLD_PASSWORD) && call.kind != CALL_LOGIN) {
+        caller->since = 0;
+    }
+    wait_for(world, user, &call);
+    propose(user->member, user->sequence, caller);
+}
+
+static void ask_for_index(struct world *world, struct user *user)
+{
+    struct sr_read *read = sr_zalloc(sizeof(*read));
+    wait_for(world, user, &user->call);
+    read->origin = USERS_ORIGIN;
+    read->sequence = user->sequence;
+    member_read(user->member, read);
+}
+
+/* Reads and refusals count only after a read index. */
+static void serve(struct world *world, struct user *user, bool has_index)
+{
+    Strongroom__Caller caller = STRONGROOM__CALLER__INIT;
+    enum sr_api_error error = gate(user, &caller);
+    if (error == SR_API_NONE && user->call.kind != CALL_READ) {
+        propose_for(world, user, &caller);
+        return;
+    }
+    enum world_bug hasty = error == SR_API_NONE ? WORLD_BUG_HASTY_READ : WORLD_BUG_HASTY_REFUSAL;
+    if (!has_index && !world_has_bug(world, hasty)) {
+        ask_for_index(world, user);
+    } else if (error == SR_API_NONE ? user->was_permitted : user->was_forbidden) {
+        tell(world, user, error);
+    } else {
+        misjudged(user->member, &user->call, error);
+    }
+}
+
+/* ---- What users do ---- */
+
+static void begin(struct world *world, struct user *user)
+{
+    static const enum call_kind kinds[] = {CALL_READ, CALL_READ, CALL_PUT, CALL_DELETE,
+                                           CALL_NESTED};
+    struct call call = {.number = ++world->users.calls, .user = (size_t)(user - world->users.list)};
+    call.kind = kinds[world_random(world, sizeof(kinds) / sizeof(kinds[0]))];
+    call.kind = user->token == 0 && world_chance(world, 2) ? CALL_LOGIN : call.kind;
+    call.password = user->token == 0 || world_chance(world, 4) ? 0 : user->password;
+    call.span = users_draw_span(world);
+    call.compared = (unsigned)world_random(world, RIGHTS_KEYS);
+    call.beside = call.span.from > 0 && world_chance(world, 2) ? call.span.from - 1 : RIGHTS_KEYS;
+    call.with_previous = world_chance(world, 4);
+    call.with_id = call.kind != CALL_READ && call.kind != CALL_LOGIN && world_chance(world, 2);
+    user->call = call;
+    user->has_succeeded = false;
+}
+
+static void send_call(struct world *world, struct user *user)
+{
+    user->member = &world->members[world_random(world, world->count)];
+    user->run = user->member->runs;
+    user->was_permitted = false;
+    user->was_forbidden = false;
+    note_rights(&world->users, user);
+    if (!member_serves(user->member)) {
+        set(world, user, USER_AGAIN, THINK_NS);
+        return;
+    }
+    if (world_chance(world, 8)) {
+        world->users.admin_at_ns = world->now_ns; /* a race */
+    }
+    serve(world, user, false);
+}
+
+static void act(struct world *world, struct user *user)
+{
+    if (user->state == USER_READY && is_connected(user) && member_serves(user->member)) {
+        serve(world, user, true);
+        return;
+    }
+    if (user->state == USER_IDLE || (user->state == USER_WAITS && !user->call.with_id)) {
+        begin(world, user);
+    }
+    send_call(world, user);
+}
+
+static void administer(struct world *world)
+{
+    struct users *users = &world->users;
+    struct member *member = &world->members[world_random(world, world->count)];
+    bool sets_up = users->counts.changes < 20;
+    users->admin_at_ns = world->now_ns + 1 + world_random(world, sets_up ? THINK_NS / 3 : THINK_NS);
+    if (member_serves(member)) {
+        struct call call = users_draw_change(world);
+        call.number = ++users->calls;
+        propose(member, add_attempt(world, member, &call), users_root(world));
+    }
+}
+
+uint64_t users_next(const struct world *world)
+{
+    uint64_t next = world->users.admin_at_ns;
+    for (size_t i = 0; i < RIGHTS_USERS; i++) {
+        world_earlier(&next, world->users.list[i].at_ns);
+    }
+    return world->users.active ? next : WORLD_NEVER;
+}
+
+void users_step(struct world *world)
+{
+    struct users *users = &world->users;
+    for (size_t i = 0; users->active && i < RIGHTS_USERS; i++) {
+        if (users->list[i].at_ns <= world->now_ns) {
+            act(world, &users->list[i]);
+        }
+    }
+    if (users->active && users->admin_at_ns <= world->now_ns) {
+        administer(world);
+    }
+}

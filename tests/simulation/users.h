@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Users who log in, write and read at any member, while an administrator gives and takes their
+ * permissions. P9: nothing succeeds after the change that took its permission, and nothing is
+ * refused that was permitted throughout.
+ *
+ *   users.c          what users do, what a member does for them, and the rule
+ *   users_admin.c    what the administrator does
+ *   users_command.c  calls as commands
+ */
+#ifndef SR_TESTS_SIMULATION_USERS_H
+#define SR_TESTS_SIMULATION_USERS_H
+
+#include "storage/state/users.h"
+#include "tests/simulation/rights.h"
+
+struct world;
+struct member;
+struct sr_read;
+
+/* Of their commands and reads. Every member builds their answers, so all of these are checked. */
+#define USERS_ORIGIN UINT64_C(0x05e25)
+
+/* A call on its way; its sequence is its place. */
+struct user_attempt {
+    struct call call;
+    bool is_logged;
+    bool succeeds;    /* by the model, at its place in the log */
+    int64_t revision; /* likewise, of its answer */
+};
+
+enum user_state {
+    USER_IDLE,  /* until at_ns, then the next call begins */
+    USER_WAITS, /* for an answer or a read index, until at_ns */
+    USER_READY, /* its member has come to the read index, and goes on at at_ns */
+    USER_AGAIN  /* tries once more at at_ns */
+};
+
+struct user {
+    enum user_state state;
+    uint64_t at_ns;
+    struct call call;
+    bool has_succeeded; /* in an earlier attempt */
+    uint64_t sequence;
+    struct member *member;
+    uint64_t run;       /* of that member, when it was asked */
+    bool was_permitted; /* at some moment since then */
+    bool was_forbidden;
+    uint64_t token;    /* 0: it has none */
+    uint64_t password; /* that it got the token for */
+};
+
+struct user_counts {
+    uint64_t changes;   /* that the administrator made */
+    uint64_t permitted; /* with authentication on */
+    uint64_t refused;
+    uint64_t overtaken; /* of these, permitted for a part of their way */
+    uint64_t withheld;  /* of these, retries whose first answer is remembered */
+};
+
+struct users {
+    struct user list[RIGHTS_USERS];
+    struct rights rights; /* after the last entry that any member has applied */
+    struct user_attempt *attempts;
+    size_t attempt_count;
+    uint64_t calls;
+    uint64_t admin_at_ns;
+    struct user_counts counts;
+    bool active;
+};
+
+void users_close(struct users *users);
+uint64_t users_next(const struct world *world);
+void users_step(struct world *world);
+/* Attempt @sequence is the next command of the log. Says whether it succeeds there. */
+struct user_attempt *users_logged(struct world *world, uint64_t sequence);
+/* What @member has made of such a command. */
+void users_outcome(struct member *member, const struct sr_outcome *outcome);
+/* @member has come to the index of @read, if @good. */
+void users_read_done(struct member *member, const struct sr_read *read, bool good);
+
+/* users_admin.c */
+struct span users_draw_span(struct world *world);
+struct call users_draw_change(struct world *world);
+
+/* users_command.c */
+/* Who all others are, in lives with users: root, by a certificate. Otherwise NULL. */
+Strongroom__Caller *users_root(const struct world *world);
+char *users_name(size_t user);
+Etcdserverpb__RangeRequest users_range(struct span span);
+void users_pack(const struct call *call, Strongroom__Caller *caller, uint64_t sequence,
+                struct sr_buf *ret);
+
+#endif

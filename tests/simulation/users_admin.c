@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The administrator turns authentication on, and then gives somewhat more than it takes. It waits
+ * for no answer, but looks at the model for what makes sense. By the time a change is in the log,
+ * it may make none.
+ */
+#include "tests/simulation/world.h"
+
+struct span users_draw_span(struct world *world)
+{
+    unsigned from = (unsigned)world_random(world, RIGHTS_KEYS);
+    return (struct span){from, from + (unsigned)world_random(world, RIGHTS_KEYS + 1 - from)};
+}
+
+static struct call turn_on(const struct rights *rights)
+{
+    const struct rights_user *root = &rights->users[RIGHTS_ROOT];
+    struct call call = {.kind = CALL_ENABLE, .user = RIGHTS_ROOT, .role = RIGHTS_ROOT};
+    if (!root->has_role[RIGHTS_ROOT]) {
+        call.kind = root->password == 0 ? CALL_ADD_USER : CALL_GRANT_ROLE;
+    }
+    return call;
+}
+
+static struct call draw_any(struct world *world)
+{
+    static const enum call_kind kinds[] = {
+        CALL_GRANT,       CALL_GRANT,      CALL_GRANT,      CALL_GRANT,      CALL_GRANT,
+        CALL_REVOKE,      CALL_REVOKE,     CALL_REVOKE,     CALL_REVOKE,     CALL_REVOKE,
+        CALL_GRANT_ROLE,  CALL_GRANT_ROLE, CALL_GRANT_ROLE, CALL_GRANT_ROLE, CALL_REVOKE_ROLE,
+        CALL_REVOKE_ROLE, CALL_PASSWORD};
+    struct call call = {.kind = kinds[world_random(world, sizeof(kinds) / sizeof(kinds[0]))]};
+    if (world_chance(world, 20)) {
+        call.kind = world_chance(world, 2) ? CALL_DELETE_USER : CALL_DELETE_ROLE;
+    }
+    bool is_of_both = call.kind == CALL_GRANT_ROLE || call.kind == CALL_REVOKE_ROLE;
+    call.user = world_random(world, RIGHTS_USERS);
+    call.role =
+        is_of_both && world_chance(world, 12) ? RIGHTS_ROOT : world_random(world, RIGHTS_ROLES);
+    call.span = users_draw_span(world);
+    call.granted = world_chance(world, 2) ? RIGHTS_READ | RIGHTS_WRITE
+                                          : RIGHTS_READ + (unsigned)world_random(world, 2);
+    return call;
+}
+
+struct call users_draw_change(struct world *world)
+{
+    struct rights trial = world->users.rights;
+    if (!trial.enabled) {
+        return turn_on(&trial);
+    }
+    for (;;) {
+        struct call call = draw_any(world);
+        if (trial.users[call.user].password == 0) {
+            call.kind = CALL_ADD_USER;
+        } else if (call.role != RIGHTS_ROOT && !trial.roles[call.role].exists) {
+            call.kind = CALL_ADD_ROLE;
+        }
+        if (rights_change(&trial, &call)) {
+            return call;
+        }
+    }
+}

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Calls of users and of the administrator as packed commands. Apply does not look into the hash of
+ * a password or a token, so numbers stand for them.
+ */
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/command.h"
+#include "tests/simulation/world.h"
+
+/* A command in the making. */
+struct draft {
+    const struct call *call;
+    struct sr_arena arena;
+    char password[24];
+    uint8_t number[SR_SESSION_TOKEN_BYTES];
+};
+
+#define MAKE(draft, type) make(draft, &type##__descriptor)
+
+static void *room(struct draft *draft, size_t size)
+{
+    void *memory = sr_arena_alloc(&draft->arena, size);
+    sr_check(memory != NULL);
+    return memory;
+}
+
+static void *make(struct draft *draft, const ProtobufCMessageDescriptor *descriptor)
+{
+    void *message = room(draft, descriptor->sizeof_message);
+    protobuf_c_message_init(descriptor, message);
+    return message;
+}
+
+/* ---- Names ---- */
+
+char *users_name(size_t user)
+{
+    static char names[RIGHTS_NOBODY + 1][8] = {"ann", "bob", "sue", SR_ROOT, ""};
+    return names[user];
+}
+
+static char *role_name(size_t role)
+{
+    static char names[RIGHTS_ROLES + 1][8] = {"clerk", "guard", "teller", SR_ROOT};
+    return names[role];
+}
+
+Strongroom__Caller *users_root(const struct world *world)
+{
+    static Strongroom__Caller root = STRONGROOM__CALLER__INIT;
+    root.user = users_name(RIGHTS_ROOT);
+    return world->options.users ? &root : NULL;
+}
+
+static ProtobufCBinaryData key_of(unsigned key)
+{
+    static uint8_t names[RIGHTS_KEYS + 1][3] = {"u0", "u1", "u2", "u3", "u4"};
+    return (ProtobufCBinaryData){2, names[key]};
+}
+
+static ProtobufCBinaryData end_of(struct span span)
+{
+    return span.to == span.from ? (ProtobufCBinaryData){0} : key_of(span.to);
+}
+
+/* ---- Keys ---- */
+
+Etcdserverpb__RangeRequest users_range(struct span span)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = key_of(span.from);
+    request.range_end = end_of(span);
+    return request;
+}
+
+static Etcdserverpb__RequestOp *put_op(struct draft *draft, unsigned key, bool with_previous)
+{
+    Etcdserverpb__RequestOp *op = MAKE(draft, etcdserverpb__request_op);
+    op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    op->request_put = MAKE(draft, etcdserverpb__put_request);
+    op->request_put->key = key_of(key);
+    op->request_put->value = (ProtobufCBinaryData){sizeof(uint64_t), draft->number};
+    op->request_put->prev_kv = with_previous;
+    return op;
+}
+
+static Etcdserverpb__RequestOp *delete_op(struct draft *draft)
+{
+    Etcdserverpb__RequestOp *op = MAKE(draft, etcdserverpb__request_op);
+    op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+    op->request_delete_range = MAKE(draft, etcdserverpb__delete_range_request);
+    op->request_delete_range->key = key_of(draft->call->span.from);
+    op->request_delete_range->range_end = end_of(draft->call->span);
+    op->request_delete_range->prev_kv = draft->call->with_previous;
+    return op;
+}
+
+static Etcdserverpb__TxnRequest *empty_txn(struct draft *draft)
+{
+    Etcdserverpb__TxnRequest *txn = MAKE(draft, etcdserverpb__txn_request);
+    txn->compare = room(draft, sizeof(void *));
+    txn->success = room(draft, 2 * sizeof(void *));
+    txn->failure = room(draft, sizeof(void *));
+    return txn;
+}
+
+static Etcdserverpb__TxnRequest *inner_txn(struct draft *draft)
+{
+    Etcdserverpb__TxnRequest *txn = empty_txn(draft);
+    Etcdserverpb__Compare *compare = MAKE(draft, etcdserverpb__compare);
+    compare->key = key_of(draft->call->compared);
+    compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    txn->compare[txn->n_compare++] = compare;
+    txn->success[txn->n_success++] = put_op(draft, draft->call->span.from, false);
+    txn->failure[txn->n_failure++] = delete_op(draft);
+    return txn;
+}
+
+static Etcdserverpb__TxnRequest *outer_txn(struct draft *draft)
+{
+    Etcdserverpb__TxnRequest *txn = empty_txn(draft);
+    Etcdserverpb__RequestOp *op = MAKE(draft, etcdserverpb__request_op);
+    op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN;
+    op->request_txn = inner_txn(draft);
+    txn->success[txn->n_success++] = op;
+    if (draft->call->beside < RIGHTS_KEYS) {
+        txn->success[txn->n_success++] = put_op(draft, draft->call->beside, false);
+    }
+    return txn;
+}
+
+/* ---- Users and roles ---- */
+
+static void change_user(struct draft *draft, Strongroom__AuthChange *change)
+{
+    char *name = users_name(draft->call->user);
+    switch (draft->call->kind) {
+    case CALL_ADD_USER:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_ADD;
+        change->user_add = MAKE(draft, etcdserverpb__auth_user_add_request);
+        change->user_add->name = name;
+        change->user_add->hashedpassword = draft->password;
+        break;
+    case CALL_DELETE_USER:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE;
+        change->user_delete = MAKE(draft, etcdserverpb__auth_user_delete_request);
+        change->user_delete->name = name;
+        break;
+    case CALL_PASSWORD:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_PASSWORD;
+        change->user_password = MAKE(draft, etcdserverpb__auth_user_change_password_request);
+        change->user_password->name = name;
+        change->user_password->hashedpassword = draft->password;
+        break;
+    case CALL_GRANT_ROLE:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_GRANT;
+        change->user_grant = MAKE(draft, etcdserverpb__auth_user_grant_role_request);
+        change->user_grant->user = name;
+        change->user_grant->role = role_name(draft->call->role);
+        break;
+    default:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_REVOKE;
+        change->user_revoke = MAKE(draft, etcdserverpb__auth_user_revoke_role_request);
+        change->user_revoke->name = name;
+        change->user_revoke->role = role_name(draft->call->role);
+        break;
+    }
+}
+
+static Authpb__Permission *permission_of(struct draft *draft)
+{
+    static const Authpb__Permission__Type types[] = {
+        [RIGHTS_READ] = AUTHPB__PERMISSION__TYPE__READ,
+        [RIGHTS_WRITE] = AUTHPB__PERMISSION__TYPE__WRITE,
+        [RIGHTS_READ | RIGHTS_WRITE] = AUTHPB__PERMISSION__TYPE__READWRITE,
+    };
+    Authpb__Permission *permission = MAKE(draft, authpb__permission);
+    permission->permtype = types[draft->call->granted];
+    permission->key = key_of(draft->call->span.from);
+    permission->range_end = end_of(draft->call->span);
+    return permission;
+}
+
+static void change_role(struct draft *draft, Strongroom__AuthChange *change)
+{
+    char *name = role_name(draft->call->role);
+    switch (draft->call->kind) {
+    case CALL_ADD_ROLE:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_ADD;
+        change->role_add = MAKE(draft, etcdserverpb__auth_role_add_request);
+        change->role_add->name = name;
+        break;
+    case CALL_DELETE_ROLE:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_DELETE;
+        change->role_delete = MAKE(draft, etcdserverpb__auth_role_delete_request);
+        change->role_delete->role = name;
+        break;
+    case CALL_GRANT:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_GRANT;
+        change->role_grant = MAKE(draft, etcdserverpb__auth_role_grant_permission_request);
+        change->role_grant->name = name;
+        change->role_grant->perm = permission_of(draft);
+        break;
+    default:
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE;
+        change->role_revoke = MAKE(draft, etcdserverpb__auth_role_revoke_permission_request);
+        change->role_revoke->role = name;
+        change->role_revoke->key = key_of(draft->call->span.from);
+        change->role_revoke->range_end = end_of(draft->call->span);
+        break;
+    }
+}
+
+static Strongroom__AuthChange *change_of(struct draft *draft, const Strongroom__Caller *caller)
+{
+    Strongroom__AuthChange *change = MAKE(draft, strongroom__auth_change);
+    if (draft->call->kind == CALL_LOGIN) {
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN;
+        change->login = MAKE(draft, strongroom__login);
+        change->login->user = caller->user;
+        change->login->since = caller->since;
+        change->login->token_sha256 = (ProtobufCBinaryData){sizeof(draft->number), draft->number};
+    } else if (draft->call->kind == CALL_ENABLE) {
+        change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE;
+        change->enable = MAKE(draft, etcdserverpb__auth_enable_request);
+    } else if (draft->call->kind < CALL_ADD_ROLE) {
+        change_user(draft, change);
+    } else {
+        change_role(draft, change);
+    }
+    return change;
+}
+
+/* ---- Commands ---- */
+
+static void set_operation(struct draft *draft, Strongroom__Command *command)
+{
+    const struct call *call = draft->call;
+    if (call->kind == CALL_PUT) {
+        command->operation_case = STRONGROOM__COMMAND__OPERATION_PUT;
+        command->put = put_op(draft, call->span.from, call->with_previous)->request_put;
+    } else if (call->kind == CALL_DELETE) {
+        command->operation_case = STRONGROOM__COMMAND__OPERATION_DELETE_RANGE;
+        command->delete_range = delete_op(draft)->request_delete_range;
+    } else if (call->kind == CALL_NESTED) {
+        command->operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
+        command->txn = outer_txn(draft);
+    } else {
+        command->operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
+        command->auth = change_of(draft, command->user);
+    }
+}
+
+void users_pack(const struct call *call, Strongroom__Caller *caller, uint64_t sequence,
+                struct sr_buf *ret)
+{
+    struct draft draft = {.call = call};
+    uint8_t id[SR_REQUEST_ID_BYTES] = {0};
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    sr_arena_init(&draft.arena, (size_t)1024 * 1024);
+    snprintf(draft.password, sizeof(draft.password), "%llu", (unsigned long long)call->number);
+    sr_put_u64(draft.number, call->number);
+    sr_put_u64(id, USERS_ORIGIN << 32 | call->number); /* no other client has it */
+    command.origin = USERS_ORIGIN;
+    command.sequence = sequence;
+    command.user = caller;
+    command.request_id = (ProtobufCBinaryData){call->with_id ? sizeof(id) : 0, id};
+    set_operation(&draft, &command);
+    sr_check(sr_command_pack(&command, ret) == SR_API_NONE);
+    sr_arena_close(&draft.arena);
+}
