@@ -22,11 +22,11 @@ void sr_rate_close(struct sr_rate *rate)
     pthread_mutex_destroy(&rate->mutex);
 }
 
-/* No product overflows: rates are a few GB/s at most, and @duration_ns is cut at ten seconds. */
+/* Cut where no sum with it can overflow. */
 static int64_t bytes_in(const struct sr_rate *rate, uint64_t duration_ns)
 {
-    uint64_t capped_ns = duration_ns < 10 * SECOND_NS ? duration_ns : 10 * SECOND_NS;
-    return (int64_t)((double)rate->bytes_per_second * ((double)capped_ns / (double)SECOND_NS));
+    double bytes = (double)rate->bytes_per_second * ((double)duration_ns / (double)SECOND_NS);
+    return (int64_t)(bytes < 1e18 ? bytes : 1e18);
 }
 
 uint64_t sr_rate_take(struct sr_rate *rate, size_t bytes, uint64_t now_ns)

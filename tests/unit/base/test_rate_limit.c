@@ -38,6 +38,17 @@ static void two_share_it(void **state)
     sr_rate_close(&rate);
 }
 
+static void a_long_wait_pays_its_debt(void **state)
+{
+    (void)state;
+    struct sr_rate rate;
+    sr_rate_init(&rate, 1000, 0);
+    for (uint64_t i = 0; i < 3; i++) {
+        assert_int_equal(sr_rate_take(&rate, 30000, i * 30 * SECOND), 30 * SECOND);
+    }
+    sr_rate_close(&rate);
+}
+
 static void none_is_no_limit(void **state)
 {
     (void)state;
@@ -52,6 +63,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_saved_goes_at_once),
         cmocka_unit_test(two_share_it),
+        cmocka_unit_test(a_long_wait_pays_its_debt),
         cmocka_unit_test(none_is_no_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
