@@ -31,6 +31,8 @@ struct batch {
     const struct prune *prune;
     struct sr_object_parts archives[BATCH_MAX];
     size_t count;
+    /* The archive that was added last. The next batch begins behind it, since some have stayed. */
+    char last[SR_OBJECT_NAME_BYTES_MAX];
 };
 
 /* ---- prune_remove.c ---- */

@@ -3,6 +3,8 @@
  * Removes from a target the backups that prune.c selects, if they are ours. It lists a batch of
  * them first, and removes them afterwards.
  */
+#include <string.h>
+
 #include "base/alloc.h"
 #include "base/log.h"
 #include "node/backup/place.h"
@@ -64,30 +66,26 @@ void prune_remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_targ
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct batch *batch = sr_zalloc(sizeof(*batch));
-    uint64_t removed = 0;
     batch->prune = prune;
     sr_object_prefix(prune->place, kind, prefix);
     do {
-        uint64_t before = sr_counter_read(&prune->job->metrics.pruned);
         batch->count = 0;
         (void)sr_target_list(prune->job->target, prefix, each, batch, &err);
         for (size_t i = 0; !prune->is_refused && i < batch->count; i++) {
             prune_remove_backup(prune, &batch->archives[i]);
         }
-        removed = sr_counter_read(&prune->job->metrics.pruned) - before;
-    } while (batch->count == BATCH_MAX && removed > 0 &&
+    } while (batch->count == BATCH_MAX && !prune->is_refused &&
              !atomic_load(&prune->job->context->stopping));
     sr_free(batch);
 }
 
-static bool is_same(const struct sr_object_parts *a, const struct sr_object_parts *b)
-{
-    return a->sequence == b->sequence && a->revision == b->revision;
-}
-
 int prune_add_to_batch(struct batch *batch, const struct sr_object_parts *parts)
 {
-    if (batch->count == 0 || !is_same(&batch->archives[batch->count - 1], parts)) {
+    char name[SR_OBJECT_NAME_BYTES_MAX] = "";
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_ARCHIVE, name);
+    if (strcmp(name, batch->last) > 0) {
+        memcpy(batch->last, name, sizeof(name));
         batch->archives[batch->count++] = *parts;
     }
     return batch->count == BATCH_MAX ? SR_LIMIT : SR_OK; /* ends the listing */

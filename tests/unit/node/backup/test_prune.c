@@ -160,6 +160,29 @@ static void test_the_catalogue_comes_first(void **state)
     world_close(world);
 }
 
+/* More than a batch is listed first, and is not ours or cannot be read. */
+static void test_what_stays_does_not_hide_what_may_go(void **state)
+{
+    struct world *world = open_alone(1);
+    (void)state;
+    live(world, 1);
+    for (int64_t revision = 1000; revision < 1600; revision++) {
+        char name[SR_OBJECT_NAME_BYTES_MAX];
+        char path[256];
+        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 1, revision, SR_OBJECT_MANIFEST, name);
+        path_of(world, name, path);
+        assert_int_equal(close(creat(path, 0600)), 0);
+    }
+    world->members[0].kill_at = KILL_AFTER_PRUNE;
+    live(world, 1);
+    world_restart(world, 1);
+    live(world, 1);
+    struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
+    assert_int_equal(objects.count, 600 + 2);
+    sr_free(objects.names);
+    world_close(world);
+}
+
 /* A manifest that cannot be removed: what it is about stays too, and both are tried again. */
 static void test_an_archive_never_goes_before_its_manifest(void **state)
 {
@@ -314,6 +337,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_last_proven_stays),
         cmocka_unit_test(test_what_is_locked_stays_until_then),
+        cmocka_unit_test(test_what_stays_does_not_hide_what_may_go),
         cmocka_unit_test(test_the_catalogue_comes_first),
         cmocka_unit_test(test_an_archive_never_goes_before_its_manifest),
         cmocka_unit_test(test_changes_go_when_they_are_old_and_not_needed),
