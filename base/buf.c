@@ -99,6 +99,14 @@ void sr_buf_clear(struct sr_buf *buf)
     buf->size = 0;
 }
 
+void sr_buf_trim(struct sr_buf *buf)
+{
+    static const size_t kept_max = 4096;
+    if (buf->size == 0 && buf->capacity > kept_max) {
+        sr_buf_close(buf);
+    }
+}
+
 void sr_buf_close(struct sr_buf *buf)
 {
     sr_free(buf->data);

@@ -181,6 +181,7 @@ void service_errand_ask(struct service_errand *errand, const char *path,
     sr_check(!errand->is_asking);
     sr_buf_clear(&errand->request);
     sr_buf_clear(&errand->answer);
+    sr_buf_trim(&errand->answer);
     size_t size = protobuf_c_message_get_packed_size(request);
     protobuf_c_message_pack(request, sr_buf_extend(&errand->request, size));
     errand->step = step;
@@ -228,6 +229,7 @@ void *service_errand_message(struct service_errand *errand,
         protobuf_c_message_unpack(descriptor, NULL, size, errand->answer.data + sizeof(uint32_t));
     sr_check(message != NULL);
     sr_buf_consume(&errand->answer, sizeof(uint32_t) + size);
+    sr_buf_trim(&errand->answer);
     return message;
 }
 

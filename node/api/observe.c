@@ -45,6 +45,7 @@ static void tell(struct observer *observer, int64_t revision, Mvccpb__KeyValue *
     V3electionpb__LeaderResponse response = V3ELECTIONPB__LEADER_RESPONSE__INIT;
     response.kv = leader;
     sr_buf_clear(&observer->unsent);
+    sr_buf_trim(&observer->unsent);
     service_pack(observer->errand.service, &observer->unsent, revision, &response.base);
     (void)send_unsent(&observer->errand);
 }

@@ -29,6 +29,7 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *o
     if (taken > 0) {
         memcpy(out, http1->body.data, taken);
         sr_buf_consume(&http1->body, taken);
+        sr_buf_trim(&http1->body);
     }
     *data_flags |= http1->is_complete && http1->body.size == 0 ? NGHTTP2_DATA_FLAG_EOF : 0;
     return (ssize_t)taken;
@@ -190,6 +191,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     http1->is_answered = true;
     http1->is_over = http1->is_over || !http1->keeps_alive || error_code != NGHTTP2_NO_ERROR;
     sr_buf_clear(&http1->body);
+    sr_buf_trim(&http1->body);
     return 0;
 }
 

@@ -157,6 +157,7 @@ void http1_parse(struct rpc_http1 *http1)
         }
     }
     sr_buf_consume(&http1->input, http1->is_over ? http1->input.size : at);
+    sr_buf_trim(&http1->input);
 }
 
 /* Common clients send head and body apart, and the body only after an acknowledgement, for which

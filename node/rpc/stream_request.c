@@ -147,6 +147,7 @@ static void go_on(struct rpc_call *call)
         return;
     }
     sr_buf_consume(&call->body, taken);
+    sr_buf_trim(&call->body);
     rpc_budget_gathered(call, call->body.size);
     if (call->is_paused || call->body.size == 0) {
         call->partial_ns = 0;

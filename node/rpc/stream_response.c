@@ -49,6 +49,7 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
         return submit_trailers(call) == 0 ? (ssize_t)taken : NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     sr_buf_clear(&call->reply);
+    sr_buf_trim(&call->reply);
     call->reply_offset = 0;
     rpc_budget_answer(call, 0);
     return taken > 0 ? (ssize_t)taken : NGHTTP2_ERR_DEFERRED;

@@ -247,3 +247,18 @@ def test_a_watcher_that_does_not_read(one_node, record_property):
     call.cancel()
     for channel in channels:
         channel.close()
+
+
+def test_a_quiet_watch_does_not_keep_room_for_its_largest_message(one_node):
+    one_node.start()
+    node = one_node.nodes[0]
+    with node.channel() as channel:
+        rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"large", value=bytes(1 << 20)))
+        request = rpc_pb2.WatchRequest(
+            create_request=rpc_pb2.WatchCreateRequest(key=b"large", start_revision=1))
+        before = memory_of(node)
+        calls = []
+        for _ in range(100):
+            calls.append(rpc_pb2_grpc.WatchStub(channel).Watch(iter([request])))
+            assert next(calls[-1]).created and len(next(calls[-1]).events) == 1
+        assert memory_of(node) < before + 50
