@@ -110,12 +110,12 @@ static void check_stream(struct service_watches *watches, struct watch_stream *s
     struct sr_list *next = NULL;
     for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = next) {
         struct watcher *watcher = sr_container(at, struct watcher, of_stream);
-        const struct sr_interval *interval = &watcher->set->interval;
+        const struct sr_interval interval = watch_set_interval(watcher->set);
         next = at->next;
         if (watcher->state == WATCHER_GIVEN_UP ||
             (nobody == SR_API_NONE &&
-             sr_access_permits(service->access, stream->user, SR_RIGHT_READ, interval->begin,
-                               interval->end))) {
+             sr_access_permits(service->access, stream->user, SR_RIGHT_READ, interval.begin,
+                               interval.end))) {
             continue;
         }
         enum sr_api_error error = nobody != SR_API_NONE ? nobody : SR_API_PERMISSION_DENIED;

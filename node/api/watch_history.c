@@ -185,7 +185,8 @@ void watch_history_read(struct service_watches *watches, struct sr_view *view)
         slice.revision = next.revision;
     }
     struct sr_err err = {0};
-    struct sr_feed *feed = sr_feed_open(view, next, &watcher->set->interval);
+    const struct sr_interval interval = watch_set_interval(watcher->set);
+    struct sr_feed *feed = sr_feed_open(view, next, &interval);
     int status = read_events(&slice, feed, &err);
     next = sr_feed_place(feed);
     sr_feed_close(feed);

@@ -10,6 +10,28 @@
 #include "base/alloc.h"
 #include "storage/keys/seal.h"
 
+/* Most sets are of one key, and there may be hundreds of thousands: so these are small. */
+struct key_set {
+    struct watch_set set;
+    struct table_item item;
+    uint8_t key[];
+};
+
+struct range_set {
+    struct watch_set set;
+    struct interval_node node;
+    uint8_t bounds[];
+};
+
+struct sr_interval watch_set_interval(struct watch_set *set)
+{
+    if (set->key_size == 0) {
+        return sr_container(set, struct range_set, set)->node.interval;
+    }
+    return (struct sr_interval){
+        .begin = {sr_container(set, struct key_set, set)->key, set->key_size}};
+}
+
 static bool is_single(const struct sr_interval *interval)
 {
     return interval->end.size == 0;
@@ -31,8 +53,8 @@ static struct watch_set *find_key(const struct watch_index *index, struct sr_byt
 {
     struct table_item *item = table_first(&index->keys, sr_siphash(index->hash_key, key));
     for (; item != NULL; item = table_next(item)) {
-        struct watch_set *set = sr_container(item, struct watch_set, item);
-        if (sr_bytes_equal(set->interval.begin, key)) {
+        struct watch_set *set = &sr_container(item, struct key_set, item)->set;
+        if (sr_bytes_equal(watch_set_interval(set).begin, key)) {
             return set;
         }
     }
@@ -46,37 +68,40 @@ static struct watch_set *find_set(const struct watch_index *index,
         return find_key(index, interval->begin);
     }
     struct interval_node *node = interval_tree_find(index->ranges, interval);
-    return node == NULL ? NULL : sr_container(node, struct watch_set, node);
+    return node == NULL ? NULL : &sr_container(node, struct range_set, node)->set;
 }
 
-static struct watch_set *set_new(const struct sr_interval *interval)
+static struct watch_set *add_key(struct watch_index *index, struct sr_bytes key)
 {
-    size_t begin_size = interval->begin.size;
-    size_t end_size = interval->end.size;
-    struct watch_set *set = sr_zalloc(sizeof(*set) + begin_size + end_size);
-    memcpy(set->bytes, interval->begin.data, begin_size);
-    if (end_size > 0) {
-        memcpy(set->bytes + begin_size, interval->end.data, end_size);
-    }
-    set->interval.begin = (struct sr_bytes){set->bytes, begin_size};
-    set->interval.end = (struct sr_bytes){set->bytes + begin_size, end_size};
-    sr_list_init(&set->live);
-    return set;
+    sr_check(key.size > 0);
+    struct key_set *one = sr_zalloc(sizeof(*one) + key.size);
+    memcpy(one->key, key.data, key.size);
+    one->set.key_size = (uint32_t)key.size;
+    one->item.hash = sr_siphash(index->hash_key, key);
+    table_add(&index->keys, &one->item);
+    return &one->set;
+}
+
+static struct watch_set *add_range(struct watch_index *index, struct sr_bytes begin,
+                                   struct sr_bytes end)
+{
+    struct range_set *range = sr_zalloc(sizeof(*range) + begin.size + end.size);
+    memcpy(range->bounds, begin.data, begin.size);
+    memcpy(range->bounds + begin.size, end.data, end.size);
+    range->node.interval.begin = (struct sr_bytes){range->bounds, begin.size};
+    range->node.interval.end = (struct sr_bytes){range->bounds + begin.size, end.size};
+    sr_random_bytes(&range->node.priority, sizeof(range->node.priority));
+    interval_tree_add(&index->ranges, &range->node);
+    return &range->set;
 }
 
 struct watch_set *watch_index_get(struct watch_index *index, const struct sr_interval *interval)
 {
     struct watch_set *set = find_set(index, interval);
     if (set == NULL) {
-        set = set_new(interval);
-        if (is_single(interval)) {
-            set->item.hash = sr_siphash(index->hash_key, interval->begin);
-            table_add(&index->keys, &set->item);
-        } else {
-            set->node.interval = set->interval;
-            sr_random_bytes((uint8_t *)&set->node.priority, sizeof(set->node.priority));
-            interval_tree_add(&index->ranges, &set->node);
-        }
+        set = is_single(interval) ? add_key(index, interval->begin)
+                                  : add_range(index, interval->begin, interval->end);
+        sr_list_init(&set->live);
     }
     set->references++;
     return set;
@@ -89,12 +114,12 @@ void watch_index_release(struct watch_index *index, struct watch_set *set)
         return;
     }
     sr_check(sr_list_is_empty(&set->live));
-    if (is_single(&set->interval)) {
-        table_remove(&index->keys, &set->item);
+    if (set->key_size > 0) {
+        table_remove(&index->keys, &sr_container(set, struct key_set, set)->item);
     } else {
-        interval_tree_remove(&index->ranges, &set->node);
+        interval_tree_remove(&index->ranges, &sr_container(set, struct range_set, set)->node);
     }
-    sr_free(set);
+    sr_free(set); /* it comes first in both */
 }
 
 struct match {
@@ -105,7 +130,7 @@ struct match {
 static void on_range(void *arg, struct interval_node *node)
 {
     const struct match *match = arg;
-    match->found(match->arg, sr_container(node, struct watch_set, node));
+    match->found(match->arg, &sr_container(node, struct range_set, node)->set);
 }
 
 void watch_index_match(const struct watch_index *index, struct sr_bytes key,

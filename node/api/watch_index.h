@@ -13,14 +13,9 @@
 #include "storage/keys/siphash.h"
 
 struct watch_set {
-    union {
-        struct table_item item;    /* of a single key */
-        struct interval_node node; /* of a range */
-    };
-    struct sr_interval interval; /* its bytes are ours */
-    struct sr_list live;         /* the watchers that are in sync: watcher.turn */
-    size_t references;           /* all watchers, in sync or not */
-    uint8_t bytes[];
+    struct sr_list live; /* the watchers that are in sync: watcher.turn */
+    uint32_t references; /* all watchers, in sync or not */
+    uint32_t key_size;   /* 0: it is of a range */
 };
 
 struct watch_index {
@@ -36,6 +31,9 @@ void watch_index_close(struct watch_index *index); /* must be empty */
  * copied. */
 struct watch_set *watch_index_get(struct watch_index *index, const struct sr_interval *interval);
 void watch_index_release(struct watch_index *index, struct watch_set *set);
+
+/* The bytes belong to @set. */
+struct sr_interval watch_set_interval(struct watch_set *set);
 
 /* Call @found for each set whose interval contains @key. It must not get or release sets. */
 void watch_index_match(const struct watch_index *index, struct sr_bytes key,

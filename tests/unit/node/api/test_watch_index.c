@@ -94,8 +94,8 @@ static void agrees_with_a_list(void **state)
         } else {
             make_interval(item);
             item->set = watch_index_get(&index, &item->interval);
-            assert_true(sr_bytes_equal(item->set->interval.begin, item->interval.begin));
-            assert_true(sr_bytes_equal(item->set->interval.end, item->interval.end));
+            assert_true(sr_bytes_equal(watch_set_interval(item->set).begin, item->interval.begin));
+            assert_true(sr_bytes_equal(watch_set_interval(item->set).end, item->interval.end));
         }
         if (step % 4 == 0) {
             check_key(&index);
