@@ -59,6 +59,18 @@ static int show_hidden(struct sr_lmdb_scan *scan, int64_t revision)
     return status;
 }
 
+/* A page is checked when the cursor comes to it, and not for each of its entries. */
+static bool is_on_whole_page(struct sr_lmdb_scan *scan, const MDB_val *key)
+{
+    size_t page_bytes = scan->view->store->lmdb.page_bytes;
+    uintptr_t page = (uintptr_t)key->mv_data / page_bytes;
+    if (page != scan->whole_page && !sr_pages_leaf_is_whole(key->mv_data, page_bytes)) {
+        return false;
+    }
+    scan->whole_page = page;
+    return true;
+}
+
 /* Find the first name with a visible version, starting with the entry (@key, @sealed) at the
  * cursor. @code and @status are the results of moving the cursor there. */
 static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *sealed)
@@ -79,7 +91,7 @@ static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key,
         if (code != 0) {
             return sr_lmdb_failed(code, "scan index", &view->err);
         }
-        if (!sr_pages_leaf_is_whole(key->mv_data, view->store->lmdb.page_bytes)) {
+        if (!is_on_whole_page(scan, key)) {
             return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
         }
         code = sr_idx_key_parse(key, &encrypted_name, &revision, &view->err);
@@ -119,6 +131,7 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
     int code;
 
     scan->view = view;
+    scan->whole_page = 0;
     scan->revision = revision;
     scan->valid = false;
     if (view->broken != SR_OK) {

@@ -250,7 +250,8 @@ static const struct sr_memtable_entry *get_in_memory(const struct sr_view *view,
     const struct sr_memtable_entry *entry = NULL;
 
     for (int i = 0; entry == NULL && i < count; i++) {
-        if (view->tables[i] != NULL) {
+        /* Where little is written, tables are empty, and their buckets not in the cache. */
+        if (view->tables[i] != NULL && atomic_load(&view->tables[i]->entries) > 0) {
             entry = sr_memtable_get(view->tables[i], key, revision);
         }
     }
