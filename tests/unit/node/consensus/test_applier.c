@@ -92,6 +92,25 @@ bool sr_store_is_full(const struct sr_store *constant)
     return full;
 }
 
+static uint64_t read_index(const struct sr_store *constant, const uint64_t *index)
+{
+    struct sr_store *store = (struct sr_store *)(uintptr_t)constant;
+    pthread_mutex_lock(&store->mutex);
+    uint64_t value = *index;
+    pthread_mutex_unlock(&store->mutex);
+    return value;
+}
+
+uint64_t sr_store_applied_index(const struct sr_store *store)
+{
+    return read_index(store, &store->applied);
+}
+
+uint64_t sr_store_durable_index(const struct sr_store *store)
+{
+    return read_index(store, &store->durable);
+}
+
 void sr_store_ring(struct sr_store *store)
 {
     pthread_mutex_lock(&store->mutex);
@@ -245,6 +264,25 @@ static void entries_are_applied_in_order_and_answered(void **state)
     assert_int_equal(sequence, 1000);
 }
 
+/* By the clock alone, so many flushes would take ten minutes. */
+static void a_flush_that_is_asked_for_comes_at_once(void **state)
+{
+    struct fixture *fixture = *state;
+    time_t began = time(NULL);
+    for (uint64_t index = 1; index <= 300; index++) {
+        post(fixture, index, index);
+        wait_for_applied(fixture, index);
+        sr_applier_flush(fixture->applier, index);
+        pthread_mutex_lock(&fixture->store.mutex);
+        while (fixture->store.durable < index) {
+            pthread_cond_wait(&fixture->store.changed, &fixture->store.mutex);
+        }
+        pthread_mutex_unlock(&fixture->store.mutex);
+        assert_true(time(NULL) - began < 120);
+    }
+    sr_applier_stop(fixture->applier);
+}
+
 static void outcomes_of_other_nodes_are_not_delivered(void **state)
 {
     struct fixture *fixture = *state;
@@ -309,6 +347,7 @@ static void a_failed_flush_is_told_once(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_flush_that_is_asked_for_comes_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(entries_are_applied_in_order_and_answered, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(outcomes_of_other_nodes_are_not_delivered, set_up,
