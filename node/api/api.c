@@ -86,7 +86,7 @@ static const struct service_method methods[] = {
     {"/etcdserverpb.Auth/AuthDisable", &etcdserverpb__auth_disable_request__descriptor,
      service_auth_change, ROOT},
     {"/etcdserverpb.Auth/AuthStatus", &etcdserverpb__auth_status_request__descriptor,
-     service_auth_status, ROOT},
+     service_auth_status, OPEN},
     {"/etcdserverpb.Auth/UserAdd", &etcdserverpb__auth_user_add_request__descriptor,
      service_user_password, ROOT},
     {"/etcdserverpb.Auth/UserGet", &etcdserverpb__auth_user_get_request__descriptor,

@@ -96,11 +96,18 @@ static void reply(struct sr_service *service, struct sr_call *call, const Protob
     service_reply(service, call, sr_store_revision(service->context->store), message);
 }
 
+/* As in etcd 3.7, anybody may ask whether a login is needed. A bad token is refused all the same.
+ */
 void service_auth_status(struct sr_service *service, struct sr_call *call,
                          ProtobufCMessage *message)
 {
     (void)message;
     if (!service_is_caught_up(service, call)) {
+        return;
+    }
+    Strongroom__Caller caller;
+    if (service_identify(service, call, &caller) == SR_API_INVALID_TOKEN) {
+        sr_call_fail_api(call, SR_API_INVALID_TOKEN);
         return;
     }
     const Strongroom__UsersRecord *record = sr_access_record(service->access);

@@ -119,7 +119,7 @@ METHODS = [
     ("etcdserverpb.Maintenance/MoveLeader", field(1, 1), ROOT),
     ("etcdserverpb.Maintenance/Snapshot", b"", ROOT),
     ("etcdserverpb.Auth/AuthEnable", b"", ROOT),
-    ("etcdserverpb.Auth/AuthStatus", b"", ROOT),
+    ("etcdserverpb.Auth/AuthStatus", b"", ALL - {"expired", "inactive"}),
     ("etcdserverpb.Auth/UserAdd", field(1, "reader") + field(2, "x"), ROOT),
     ("etcdserverpb.Auth/UserGet", field(1, "root"), ROOT),
     ("etcdserverpb.Auth/UserGet", field(1, "reader"), {"reader", "root"}),

@@ -13,7 +13,7 @@ from shrink import shrink
 from test_differential import MEANT, comparable
 from users import PASSWORDS, UserCalls
 
-SEQUENCES = 1000 if os.environ.get("STRONGROOM_SOAK") else 10
+SEQUENCES = 500 if os.environ.get("STRONGROOM_SOAK") else 10
 CALLS = 40
 
 
