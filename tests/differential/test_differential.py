@@ -164,12 +164,19 @@ def compare(pair, calls, as_json, watches):
             request.prev_kv = request.prev_kv and not compacts  # it may come before or after that
             watches.append((request, pair.watch(request)))
             continue
+        if method == "Compact":  # it would race with watchers that still read the history
+            if found := compare_events(pair, [watch for watch in watches if watch[0].start_revision]):
+                return found
         ours, theirs = map(comparable, pair.ask(method, bind(request, base), as_json))
         if ours != theirs:
             if not any(knows(request, ours, theirs) for knows in MEANT.values()):
                 return method, ours, theirs
             if method != "HashKV":
                 return None
+    return compare_events(pair, watches)
+
+
+def compare_events(pair, watches):
     for request, both in watches:
         ours, theirs = pair.events(request, both)
         if ours != theirs:
