@@ -103,7 +103,7 @@ void sr_buf_trim(struct sr_buf *buf)
 {
     static const size_t kept_max = 4096;
     if (buf->size == 0 && buf->capacity > kept_max) {
-        sr_buf_close(buf);
+        sr_buf_wipe(buf);
     }
 }
 

@@ -40,7 +40,7 @@ void sr_buf_append_u64(struct sr_buf *buf, uint64_t value);
 /* Drop the first @size bytes (at most what is there). */
 void sr_buf_consume(struct sr_buf *buf, size_t size);
 void sr_buf_clear(struct sr_buf *buf); /* keeps the memory */
-/* Free the memory of @buf if it is empty and not small. For what may live for days after its
+/* Wipe and free @buf if it is empty and not small. For what may live for days after its
  * largest message, such as a stream: budgets count only content. */
 void sr_buf_trim(struct sr_buf *buf);
 void sr_buf_close(struct sr_buf *buf); /* frees it; the buffer is empty and valid afterwards */
