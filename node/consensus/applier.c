@@ -301,7 +301,11 @@ void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
 void sr_applier_flush(struct sr_applier *applier, uint64_t index)
 {
     sr_check(index <= sr_store_applied_index(applier->options.store));
-    atomic_store(&applier->awaited_index, index);
+    uint64_t awaited = 0;
+    while (awaited < index &&
+           !atomic_compare_exchange_weak(&applier->awaited_index, &awaited, index)) {
+        /* it only grows, whichever caller comes last */
+    }
     sr_mailbox_kick(&applier->entries);
 }
 
