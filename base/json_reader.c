@@ -16,6 +16,9 @@
  * is larger. */
 #define STAND_IN      1e308
 #define STAND_IN_TEXT "1e308"
+/* Such a text cannot reach the bound of memory, and is read where it lies. Those with secrets are
+ * small. Of larger ones, Jansson leaves a piece on the stack. */
+#define SMALL_BYTES_MAX ((size_t)64 * 1024)
 
 /* ---- Memory ---- */
 
@@ -58,10 +61,12 @@ static json_t *load_tree(struct sr_bytes text, json_error_t *ret_error)
     (void)pthread_once(&once, set_allocator);
     struct sr_reader reader = sr_reader_of(text.data, text.size);
     allocated_bytes = 0;
-    return json_load_callback(feed_text, &reader,
-                              JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES |
-                                  JSON_ALLOW_NUL,
-                              ret_error);
+    const size_t flags =
+        JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL;
+    if (text.size > 0 && text.size <= SMALL_BYTES_MAX) {
+        return json_loadb((const char *)text.data, text.size, flags, ret_error);
+    }
+    return json_load_callback(feed_text, &reader, flags, ret_error);
 }
 
 /* A number that is too large ends where @error says. Read @text again with the stand-in there. */
@@ -104,6 +109,9 @@ static const char *reason_of(const json_error_t *error)
 
 int sr_json_parse(struct sr_bytes text, struct sr_json_tree *ret, struct sr_err *err)
 {
+    if (text.size > 0) { /* JSON has no zero byte, but Jansson passes over some */
+        text.size = strnlen((const char *)text.data, text.size);
+    }
     json_error_t error;
     *ret = (struct sr_json_tree){.root = load_tree(text, &error)};
     if (ret->root == NULL && json_error_code(&error) == json_error_numeric_overflow) {
@@ -113,11 +121,12 @@ int sr_json_parse(struct sr_bytes text, struct sr_json_tree *ret, struct sr_err 
     if (ret->root != NULL) {
         return SR_OK;
     }
+    const char *reason = reason_of(&error);
+    sr_secret_wipe(error.text, sizeof(error.text));
     if (allocated_bytes > SR_JSON_MEMORY_MAX) {
         return sr_err_set(err, SR_INVALID, "the JSON has too many values");
     }
-    return sr_err_set(err, SR_INVALID, "not JSON: %s, at byte %d", reason_of(&error),
-                      error.position);
+    return sr_err_set(err, SR_INVALID, "not JSON: %s, at byte %d", reason, error.position);
 }
 
 struct sr_bytes sr_json_utf8(const json_t *text)

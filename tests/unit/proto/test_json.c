@@ -397,6 +397,10 @@ static void a_text_has_no_zero_byte(void **state)
                                   sr_bytes_of("{\"peerURLs\":[\"\",\"a\\u0000b\"]}"), &out, &err),
                      SR_INVALID);
     assert_string_equal(err.text, "peerURLs: it has a zero byte");
+    static const uint8_t raw[] = "{\"lease\":1\0}"; /* nor has anything else */
+    assert_int_equal(sr_from_json(&etcdserverpb__put_request__descriptor,
+                                  (struct sr_bytes){raw, sizeof(raw) - 1}, &out, &err),
+                     SR_INVALID);
     sr_buf_close(&out);
 }
 
