@@ -60,6 +60,12 @@ groups:
         annotations:
           summary: "{{ $value }} snapshots are not at {{ $labels.target }} any more"
           description: "Somebody else removed them, within a week. `strongroom snapshot list` says which; a new one was shipped at once."
+      - alert: StrongroomChangesMissing
+        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_offsite_missed_total{kind="changes"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.member }} of {{ $labels.cluster }} found changes gone from {{ $labels.target }}"
+          description: "Somebody else removed them. `strongroom snapshot status` says what can still be restored; a snapshot was shipped at once if one was needed."
       - alert: StrongroomDrillFailures
         expr: sum by (cluster, cluster_id, member, target, reason) (increase(strongroom_offsite_drill_failures_total{reason!="bad"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 3
         labels: {severity: ticket}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Backups, in /status and /metrics. Every node shows what the catalogue says, so one node that is
+ * Backups in /status. Every node shows what the catalogue says, so one node that is
  * left is enough to know it. What a node does itself is counted there, and only that node shows it.
  */
 #include <inttypes.h>
@@ -9,11 +9,9 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "node/admin/backup_page.h"
-#include "node/admin/exposition.h"
 #include "storage/state/backups.h"
 
-/* False: this node makes no backups, or the catalogue cannot be read. Free @ret in any case. */
-static bool get_offsite(const struct sr_admin_options *node, struct sr_backup_page *ret)
+bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_page *ret)
 {
     *ret = (struct sr_backup_page){.now_ms = sr_clock_wall_ms(), .cluster_id = node->cluster_id};
     if (node->offsite != NULL) {
@@ -25,21 +23,14 @@ static bool get_offsite(const struct sr_admin_options *node, struct sr_backup_pa
     return ret->record != NULL;
 }
 
-static void free_offsite(struct sr_backup_page *offsite)
+void sr_backup_page_close(struct sr_backup_page *offsite)
 {
     if (offsite->record != NULL) {
         strongroom__offsite_record__free_unpacked(offsite->record, NULL);
     }
 }
 
-static const struct sr_backup_job_metrics *job_of(const struct sr_backup_target *target,
-                                                  enum sr_archive_kind kind)
-{
-    return kind == SR_ARCHIVE_FULL ? target->full : target->changes;
-}
-
-/* How many full backups a target has, and how many of them no test has restored yet. */
-static void count_entries(const struct sr_backup_page *offsite, const char *target,
+void sr_backup_page_count(const struct sr_backup_page *offsite, const char *target,
                           size_t *ret_count, size_t *ret_unproven)
 {
     *ret_count = 0;
@@ -53,282 +44,10 @@ static void count_entries(const struct sr_backup_page *offsite, const char *targ
     }
 }
 
-/* ---- Metrics ---- */
-
-static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_CHANGES};
-#define KIND_COUNT (sizeof(kinds) / sizeof(kinds[0]))
-
-static void add_labels(struct sr_buf *labels, const struct sr_backup_target *target,
-                       enum sr_archive_kind kind)
-{
-    sr_labels_add(labels, "target", target->name);
-    sr_labels_add(labels, "kind", kind == SR_ARCHIVE_FULL ? "snapshot" : "changes");
-}
-
-/* The value of a metric for one target and kind. False: it has none. */
-typedef bool (*job_value)(const struct sr_backup_page *offsite,
-                          const struct sr_backup_target *target, enum sr_archive_kind kind,
-                          double *ret);
-
-static void put_jobs(const struct sr_backup_page *offsite, const char *name, const char *help,
-                     enum sr_family_kind family, job_value value_of, struct sr_buf *page)
-{
-    sr_exposition_header(page, name, help, family);
-    for (unsigned i = 0; i < offsite->view.count; i++) {
-        for (size_t k = 0; k < KIND_COUNT; k++) {
-            struct sr_buf labels = {0};
-            double value = 0;
-            if (value_of(offsite, &offsite->view.targets[i], kinds[k], &value)) {
-                add_labels(&labels, &offsite->view.targets[i], kinds[k]);
-                sr_exposition_real(page, name, (const char *)labels.data, value);
-            }
-            sr_buf_close(&labels);
-        }
-    }
-}
-
-static const Strongroom__OffsiteChain *chain_of(const struct sr_backup_page *offsite,
-                                                const struct sr_backup_target *target,
-                                                enum sr_archive_kind kind)
-{
-    return sr_backup_chain(offsite->record, target->name, kind);
-}
-
-static bool last_success(const struct sr_backup_page *offsite,
-                         const struct sr_backup_target *target, enum sr_archive_kind kind,
-                         double *ret)
-{
-    const Strongroom__OffsiteChain *chain = chain_of(offsite, target, kind);
-    *ret = chain == NULL ? 0 : (double)chain->ended_ms / 1000;
-    return true;
-}
-
-static bool age(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                enum sr_archive_kind kind, double *ret)
-{
-    const Strongroom__OffsiteChain *chain = chain_of(offsite, target, kind);
-    bool known = chain != NULL && chain->ended_ms > 0;
-    *ret = known && offsite->now_ms > chain->ended_ms
-               ? (double)(offsite->now_ms - chain->ended_ms) / 1000
-               : 0;
-    return known;
-}
-
-static bool bytes(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                  enum sr_archive_kind kind, double *ret)
-{
-    const Strongroom__OffsiteEntry *newest =
-        kind == SR_ARCHIVE_FULL ? sr_backup_newest(offsite->record, target->name, false) : NULL;
-    *ret = newest != NULL ? (double)newest->size
-                          : (double)sr_gauge_read(&job_of(target, kind)->last_bytes);
-    return true;
-}
-
-static bool duration(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                     enum sr_archive_kind kind, double *ret)
-{
-    const Strongroom__OffsiteEntry *newest =
-        kind == SR_ARCHIVE_FULL ? sr_backup_newest(offsite->record, target->name, false) : NULL;
-    int64_t own = sr_gauge_read(&job_of(target, kind)->last_duration_ms);
-    bool told = newest != NULL && newest->ended_ms > newest->begun_ms;
-    *ret = (told ? (double)(newest->ended_ms - newest->begun_ms) : (double)own) / 1000;
-    return true;
-}
-
-static bool shipping(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                     enum sr_archive_kind kind, double *ret)
-{
-    (void)offsite;
-    *ret = (double)sr_gauge_read(&job_of(target, kind)->shipping);
-    return true;
-}
-
-static bool shipped(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                    enum sr_archive_kind kind, double *ret)
-{
-    (void)offsite;
-    *ret = (double)sr_counter_read(&job_of(target, kind)->shipped);
-    return true;
-}
-
-static bool shipped_bytes(const struct sr_backup_page *offsite,
-                          const struct sr_backup_target *target, enum sr_archive_kind kind,
-                          double *ret)
-{
-    (void)offsite;
-    *ret = (double)sr_counter_read(&job_of(target, kind)->shipped_bytes);
-    return true;
-}
-
-static bool took_over(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                      enum sr_archive_kind kind, double *ret)
-{
-    (void)offsite;
-    *ret = (double)sr_counter_read(&job_of(target, kind)->took_over);
-    return true;
-}
-
-static bool lag_seconds(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                        enum sr_archive_kind kind, double *ret)
-{
-    (void)offsite;
-    int64_t value = sr_gauge_read(&target->changes->lag_ms);
-    *ret = (double)value / 1000;
-    return kind == SR_ARCHIVE_CHANGES && value >= 0;
-}
-
-static bool lag_revisions(const struct sr_backup_page *offsite,
-                          const struct sr_backup_target *target, enum sr_archive_kind kind,
-                          double *ret)
-{
-    (void)offsite;
-    int64_t value = sr_gauge_read(&target->changes->lag_revisions);
-    *ret = (double)value;
-    return kind == SR_ARCHIVE_CHANGES && value >= 0;
-}
-
-static bool snapshots(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                      enum sr_archive_kind kind, double *ret)
-{
-    size_t count = 0;
-    size_t unproven = 0;
-    count_entries(offsite, target->name, &count, &unproven);
-    *ret = (double)count;
-    return kind == SR_ARCHIVE_FULL;
-}
-
-static bool unproven_snapshots(const struct sr_backup_page *offsite,
-                               const struct sr_backup_target *target, enum sr_archive_kind kind,
-                               double *ret)
-{
-    size_t count = 0;
-    size_t unproven = 0;
-    count_entries(offsite, target->name, &count, &unproven);
-    *ret = (double)unproven;
-    return kind == SR_ARCHIVE_FULL;
-}
-
-static bool missing_snapshots(const struct sr_backup_page *offsite,
-                              const struct sr_backup_target *target, enum sr_archive_kind kind,
-                              double *ret)
-{
-    *ret = 0;
-    for (size_t i = 0; i < offsite->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = offsite->record->entry[i];
-        *ret += entry->missing_ms != 0 && strcmp(entry->target, target->name) == 0 ? 1 : 0;
-    }
-    return kind == SR_ARCHIVE_FULL;
-}
-
-static bool displaced(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                      enum sr_archive_kind kind, double *ret)
-{
-    uint64_t own = offsite->cluster_id;
-    *ret = sr_backup_place(offsite->record, target->name, own) != own ? 1 : 0;
-    return kind == SR_ARCHIVE_FULL;
-}
-
-static bool last_proven(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
-                        enum sr_archive_kind kind, double *ret)
-{
-    const Strongroom__OffsiteEntry *entry = sr_backup_newest(offsite->record, target->name, true);
-    *ret = entry == NULL ? 0 : (double)entry->drilled_ms / 1000;
-    return kind == SR_ARCHIVE_FULL;
-}
-
-static bool drill_duration(const struct sr_backup_page *offsite,
-                           const struct sr_backup_target *target, enum sr_archive_kind kind,
-                           double *ret)
-{
-    const Strongroom__OffsiteEntry *entry = sr_backup_newest(offsite->record, target->name, true);
-    *ret = entry == NULL ? 0 : (double)entry->drill_duration_ms / 1000;
-    return kind == SR_ARCHIVE_FULL && entry != NULL;
-}
-
-static const struct {
-    const char *name;
-    const char *help;
-    enum sr_family_kind family;
-    job_value value;
-} job_families[] = {
-    {"offsite_last_success_timestamp_seconds", "When something was last shipped; 0: never.",
-     SR_FAMILY_GAUGE, last_success},
-    {"offsite_age_seconds", "How long ago something was last shipped.", SR_FAMILY_GAUGE, age},
-    {"offsite_last_bytes", "Size of the last archive.", SR_FAMILY_GAUGE, bytes},
-    {"offsite_last_duration_seconds", "How long it took to ship the last archive.", SR_FAMILY_GAUGE,
-     duration},
-    {"offsite_shipping", "Whether this node is shipping now.", SR_FAMILY_GAUGE, shipping},
-    {"offsite_shipped_total", "Archives that this node shipped.", SR_FAMILY_COUNTER, shipped},
-    {"offsite_shipped_bytes_total", "Bytes that this node shipped.", SR_FAMILY_COUNTER,
-     shipped_bytes},
-    {"offsite_takeovers_total", "Shipments taken over from members that were gone.",
-     SR_FAMILY_COUNTER, took_over},
-    {"offsite_lag_seconds", "Age of the oldest change that is not at the target yet; 0: all are.",
-     SR_FAMILY_GAUGE, lag_seconds},
-    {"offsite_lag_revisions", "Revisions that are not at the target yet.", SR_FAMILY_GAUGE,
-     lag_revisions},
-    {"offsite_snapshots", "Snapshots at the target.", SR_FAMILY_GAUGE, snapshots},
-    {"offsite_unproven_snapshots", "Snapshots at the target that no drill has restored.",
-     SR_FAMILY_GAUGE, unproven_snapshots},
-    {"offsite_missing_snapshots",
-     "Snapshots that somebody has taken from the target within a week.", SR_FAMILY_GAUGE,
-     missing_snapshots},
-    {"offsite_displaced",
-     "Whether another cluster's snapshots lie where this one's would: it ships beside them.",
-     SR_FAMILY_GAUGE, displaced},
-    {"offsite_last_proven_restore_timestamp_seconds",
-     "When a drill last restored a snapshot; 0: never.", SR_FAMILY_GAUGE, last_proven},
-    {"offsite_drill_duration_seconds", "How long that drill took.", SR_FAMILY_GAUGE,
-     drill_duration},
-};
-
-#define FAILURES "offsite_failures_total"
-
-static void put_failures(const struct sr_backup_page *offsite, struct sr_buf *page)
-{
-    sr_exposition_header(page, FAILURES, "Shipments of this node that failed, by reason.",
-                         SR_FAMILY_COUNTER);
-    for (unsigned i = 0; i < offsite->view.count; i++) {
-        const struct sr_backup_target *target = &offsite->view.targets[i];
-        for (size_t k = 0; k < KIND_COUNT; k++) {
-            for (int reason = 0; reason < SR_BACKUP_JOB_REASON_COUNT; reason++) {
-                struct sr_buf labels = {0};
-                add_labels(&labels, target, kinds[k]);
-                sr_labels_add(&labels, "reason",
-                              sr_backup_job_reason_text((enum sr_backup_job_reason)reason));
-                sr_exposition_integer(
-                    page, FAILURES, (const char *)labels.data,
-                    (long long)sr_counter_read(&job_of(target, kinds[k])->failed[reason]));
-                sr_buf_close(&labels);
-            }
-        }
-    }
-}
-
-void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page)
-{
-    struct sr_backup_page offsite;
-    if (get_offsite(node, &offsite)) {
-        for (size_t i = 0; i < sizeof(job_families) / sizeof(job_families[0]); i++) {
-            put_jobs(&offsite, job_families[i].name, job_families[i].help, job_families[i].family,
-                     job_families[i].value, page);
-        }
-        put_failures(&offsite, page);
-        sr_restore_tests_metrics(&offsite, page);
-        sr_exposition_header(page, "offsite_next_timestamp_seconds",
-                             "When the schedule has the next snapshot.", SR_FAMILY_GAUGE);
-        sr_exposition_real(page, "offsite_next_timestamp_seconds", "",
-                           (double)offsite.view.next_ms / 1000);
-    }
-    free_offsite(&offsite);
-}
-
-/* ---- /status ---- */
-
 static void put_chain(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
                       enum sr_archive_kind kind, struct sr_json *json)
 {
-    const Strongroom__OffsiteChain *chain = chain_of(offsite, target, kind);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(offsite->record, target->name, kind);
     const Strongroom__OffsiteClaim *claim = sr_backup_claim(offsite->record, target->name, kind);
     sr_json_line(json, "   ");
     sr_json_begin(json, kind == SR_ARCHIVE_FULL ? "snapshots" : "changes", '{');
@@ -354,7 +73,7 @@ static void put_target(const struct sr_backup_page *offsite, const struct sr_bac
     const Strongroom__OffsiteEntry *proven = sr_backup_newest(offsite->record, target->name, true);
     size_t count = 0;
     size_t unproven = 0;
-    count_entries(offsite, target->name, &count, &unproven);
+    sr_backup_page_count(offsite, target->name, &count, &unproven);
     sr_json_line(json, "  ");
     sr_json_begin(json, NULL, '{');
     sr_json_text(json, "name", target->name);
@@ -374,9 +93,9 @@ void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
 {
     struct sr_backup_page offsite;
     sr_json_line(json, " ");
-    if (!get_offsite(node, &offsite)) {
+    if (!sr_backup_page_open(node, &offsite)) {
         sr_json_null(json, "offsite");
-        free_offsite(&offsite);
+        sr_backup_page_close(&offsite);
         return;
     }
     sr_json_begin(json, "offsite", '{');
@@ -388,5 +107,5 @@ void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
     }
     sr_json_end(json, ']');
     sr_json_end(json, '}');
-    free_offsite(&offsite);
+    sr_backup_page_close(&offsite);
 }

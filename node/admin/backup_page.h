@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The part of /status and /metrics that is about backups. backup_page.c makes it, and
- * restore_tests_page.c what it says of restore tests. For these two files only.
+ * The part of /status and /metrics that is about backups. backup_page.c and backup_metrics.c make
+ * it, and restore_tests_page.c what it says of restore tests. For these files only.
  */
 #ifndef SR_NODE_ADMIN_BACKUP_PAGE_H
 #define SR_NODE_ADMIN_BACKUP_PAGE_H
@@ -17,6 +17,13 @@ struct sr_backup_page {
     uint64_t now_ms;
     uint64_t cluster_id;
 };
+
+/* False: this node makes no backups, or the catalogue cannot be read. Close @ret in any case. */
+bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_page *ret);
+void sr_backup_page_close(struct sr_backup_page *offsite);
+/* How many full backups a target has, and how many of them no test has restored yet. */
+void sr_backup_page_count(const struct sr_backup_page *offsite, const char *target,
+                          size_t *ret_count, size_t *ret_unproven);
 
 /* restore_tests_page.c: restore tests, as metrics, and as the member "drill" of a target in
  * /status. */

@@ -59,6 +59,8 @@ struct sr_backup_job {
     uint64_t due_since_ns;    /* 0: nothing is due */
     uint64_t last_look_ns;    /* changes */
     uint64_t looked_ns;       /* when we last checked that the backups still exist */
+    uint64_t looked_sequence; /* of the last incremental backup at that time */
+    int64_t looked_revision;  /* likewise */
     uint64_t missed_sequence; /* the last missing one, while the catalogue cannot say so */
     uint64_t seen_sequence;   /* full: the newest in the catalogue, */
     uint64_t seen_ns;         /* and since when this node has known it */

@@ -59,6 +59,7 @@ struct sr_backup_job_metrics {
     struct sr_counter shipped_bytes;
     struct sr_counter failed[SR_BACKUP_JOB_REASON_COUNT];
     struct sr_counter took_over; /* claims of members that stopped renewing them */
+    struct sr_counter missed;    /* times that this node did not find a backup */
     struct sr_counter pruned;    /* archives removed */
     struct sr_gauge shipping;    /* 1: now */
     struct sr_gauge last_bytes;  /* of the last backup by this node */

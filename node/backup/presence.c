@@ -51,6 +51,7 @@ static void tell_missing(struct sr_backup_job *job, uint64_t sequence, int64_t c
     said.sequence = sequence;
     said.changes_until = changes_until;
     said.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
+    sr_count(&job->metrics.missed, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "offsite",
            missing ? "what was shipped is not there any more" : "what was missing is there again",
            "target=%s kind=%c sequence=%" PRIu64 " revision=%" PRId64, job->config->name, job->kind,
@@ -84,9 +85,8 @@ static void look_at_snapshots(struct sr_backup_job *job, const Strongroom__Offsi
     sr_free(seen.types);
 }
 
-/* Check the last incremental backup, because the next one builds on it. */
-static void look_at_changes(struct sr_backup_job *job, const Strongroom__OffsiteChain *chain,
-                            uint64_t place)
+static bool are_changes_gone(const struct sr_backup_job *job, uint64_t place, uint64_t sequence,
+                             int64_t revision)
 {
     static const enum sr_object_type types[] = {SR_OBJECT_MANIFEST, SR_OBJECT_ARCHIVE};
     bool missing = false;
@@ -94,14 +94,30 @@ static void look_at_changes(struct sr_backup_job *job, const Strongroom__Offsite
         struct sr_target_object object;
         struct sr_err err = {0};
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(place, SR_ARCHIVE_CHANGES, chain->last_sequence, chain->until_revision,
-                       types[i], name);
+        sr_object_name(place, SR_ARCHIVE_CHANGES, sequence, revision, types[i], name);
         missing = sr_target_head(job->target, name, &object, &err) == SR_NOT_FOUND &&
                   sr_target_probe(job->target, false, &err) == SR_OK;
     }
-    if (missing && chain->since_revision != chain->until_revision) {
+    return missing;
+}
+
+/* Check the last incremental backup, because the next one builds on it. Where much is written, that
+ * one is younger than any deletion. So check also the one that was the last at the look before, if
+ * the newest state still needs it. */
+static void look_at_changes(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+                            const Strongroom__OffsiteChain *chain, uint64_t place)
+{
+    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, job->config->name, false);
+    bool is_needed = newest != NULL && job->looked_revision > newest->revision &&
+                     job->looked_revision > chain->since_revision &&
+                     job->looked_revision < chain->until_revision;
+    if (chain->since_revision != chain->until_revision &&
+        (are_changes_gone(job, place, chain->last_sequence, chain->until_revision) ||
+         (is_needed && are_changes_gone(job, place, job->looked_sequence, job->looked_revision)))) {
         tell_missing(job, 0, chain->until_revision, true);
     }
+    job->looked_sequence = chain->last_sequence;
+    job->looked_revision = chain->until_revision;
 }
 
 void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
@@ -118,6 +134,6 @@ void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *
     if (job->kind == SR_ARCHIVE_FULL) {
         look_at_snapshots(job, record, place);
     } else {
-        look_at_changes(job, chain, place);
+        look_at_changes(job, record, chain, place);
     }
 }

@@ -74,3 +74,23 @@ tests:
         exp_samples:
           - labels: '{alertname="StrongroomNobodySpeaks", cluster="records", cluster_id="1"}'
             value: 1
+  # Somebody deletes at the target.
+  - interval: 1m
+    input_series:
+      - series: strongroom_node_info{job="s", instance="a1", cluster="records", cluster_id="1", member="n1"}
+        values: 1x10
+      - series: strongroom_has_leader{job="s", instance="a1"}
+        values: 1x10
+      - series: strongroom_offsite_missed_total{job="s", instance="a1", target="far", kind="changes"}
+        values: 0x4 1x5
+      - series: strongroom_offsite_missing_snapshots{job="s", instance="a1", target="far", kind="snapshot"}
+        values: 0x4 1x5
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname=~".*Missing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing", alertname=~".*Missing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="StrongroomChangesMissing"}', value: 1}
+          - {labels: '{alertname="StrongroomSnapshotsMissing"}', value: 1}

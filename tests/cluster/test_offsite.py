@@ -268,6 +268,11 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
     assert len(there.objects("snapshots")[0]) == 2  # what lies there stays
 
 
+def wait_metric(there, line):
+    wait_for(lambda: any(f"strongroom_offsite_{line}\n" in there.page(node, "metrics")
+                         for node in there.cluster.nodes), line)
+
+
 def pictures(there):
     return {path: path.read_bytes() for path in there.target.rglob("*.sr?")}
 
@@ -295,6 +300,8 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     assert all(after.get(path) == data for path, data in before.items())
     status = there.status()
     assert status["displaced"]
+    wait_metric(there, 'displaced{target="far",kind="snapshot"} 1')
+    assert any("this one ships beside it" in node.log() for node in cluster.nodes)
     assert "another cluster of this name" in cluster.strongroom("snapshot", "status").stdout
     lost, = {path.relative_to(there.target).parts[0] for path in before}
     for place in lost, status["place"]:
@@ -311,6 +318,18 @@ def test_what_was_deleted_is_told_and_shipped_again(shipping):
     found = there.wait_snapshots(2)
     assert found[0]["missing_ms"] > 0 and found[-1]["missing_ms"] == 0
     assert "MISSING: 1 of them" in there.cluster.strongroom("snapshot", "status").stdout
+    wait_metric(there, 'missing_snapshots{target="far",kind="snapshot"} 1')
+
+
+def test_deleted_changes_are_told(shipping):
+    there = shipping(every_ms=DAY_MS)
+    there.cluster.start()
+    there.wait_snapshots(1)
+    there.cluster.put("key", "value")
+    for path in wait_for(lambda: list(there.target.glob("*/changes/*.srm")), "changes"):
+        path.unlink()
+    there.wait_snapshots(2)
+    wait_metric(there, 'missed_total{target="far",kind="changes"} 1')
 
 
 def test_a_target_in_another_region_is_refused(shipping):

@@ -296,6 +296,23 @@ static void test_what_was_deleted_is_noticed_and_shipped_anew(void **state)
     world_close(world);
 }
 
+/* The last changes are younger than the deletion, whenever somebody looks. */
+static void test_deleted_changes_are_noticed_while_more_follow(void **state)
+{
+    struct world *world = backup_world();
+    (void)state;
+    world_run(world, 4 * MINUTE, 10 * SECOND);
+    struct objects objects = world_objects(world, SR_ARCHIVE_CHANGES);
+    for (size_t i = 0; i < objects.count; i++) {
+        shipped_remove(world, objects.names[i]);
+    }
+    sr_free(objects.names);
+    ship_changes(world, 5);
+    world_run(world, 10 * MINUTE, 10 * SECOND);
+    expect_reach(world, FIXTURE_CLUSTER, sr_store_revision(world->fixture.store));
+    world_close(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -307,6 +324,7 @@ int main(void)
         cmocka_unit_test(test_a_target_that_was_forgotten_keeps_all_it_has),
         cmocka_unit_test(test_what_a_former_key_signed_is_ours),
         cmocka_unit_test(test_what_was_deleted_is_noticed_and_shipped_anew),
+        cmocka_unit_test(test_deleted_changes_are_noticed_while_more_follow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
