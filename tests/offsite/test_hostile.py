@@ -196,7 +196,7 @@ def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
 
     def complete():
         begun.append(1)
-        for _ in range(2):
+        for _ in range(5):
             time.sleep(2)
             yield b" "
         bucket.objects["/bucket/a"] = b"".join(parts[number] for number in sorted(parts))
