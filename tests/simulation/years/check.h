@@ -215,8 +215,12 @@ static inline void check_lost(struct years *years)
         const struct lost *lost = &years->lost[i];
         const struct sr_archive_keyring ring = {.secret = lost->secret};
         const struct sr_plan_wish wish = {.cluster_id = lost->place};
-        if (lost->revision > 0) {
-            assert_int_equal(check_restore(years, &wish, &lost->model, &ring), lost->revision);
+        int64_t reached = lost->revision > 0 ? check_restore(years, &wish, &lost->model, &ring) : 0;
+        if (reached < lost->revision) { /* there may be more than its catalogue had for that name */
+            fail_msg(
+                "seed %llu, day %llu: a lost cluster had shipped revision %lld, and %lld is left",
+                (unsigned long long)years->seed, (unsigned long long)years->counts.days,
+                (long long)lost->revision, (long long)reached);
         }
     }
 }
