@@ -52,11 +52,16 @@ int sr_plan_look_at_newest(struct sr_planning *planning, struct sr_err *err)
     return status;
 }
 
+/* The time that a backup says is reached by that backup, even if others show that its clock was
+ * fast. `snapshot status` names that time, and does not know of backups whose claim was lost. */
 bool sr_plan_is_enough(const struct sr_planning *planning)
 {
     const struct sr_plan_wish *wish = planning->wish;
-    return (wish->revision != 0 && planning->plan->revision >= wish->revision) ||
-           (wish->time_ms != 0 && planning->reached_ms >= wish->time_ms);
+    if (wish->time_ms == 0) {
+        return wish->revision != 0 && planning->plan->revision >= wish->revision;
+    }
+    return planning->reached_ms >= wish->time_ms ||
+           sr_plan_time(sr_plan_last(planning->plan)) == wish->time_ms;
 }
 
 static int check_age(const struct sr_planning *planning, struct sr_err *err)

@@ -351,6 +351,30 @@ static void test_a_later_snapshot_says_an_earlier_time(void **state)
     world_close(world);
 }
 
+/* Changes behind a gap say that the snapshot is older than it says itself. */
+static void test_the_time_of_a_snapshot_is_always_reached(void **state)
+{
+    struct world *world = open_world();
+    (void)state;
+    world_restart(world, 2); /* it does not know when things were written */
+    let_ship(world, 2, 10 * MINUTE);
+    atomic_store(&world->members[1].full.wanted, true);
+    world_run(world, SECOND, SECOND);
+    let_ship(world, 3, 0);
+    ship_changes(world, 2);
+    ship_changes(world, 2);
+    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_plan_wish){0});
+    struct objects changes = world_objects(world, SR_ARCHIVE_CHANGES);
+    shipped_remove(world, changes.names[changes.count - 3]);
+    struct sr_plan *plan =
+        shipped_plan_ok(world, &(struct sr_plan_wish){.time_ms = sr_plan_time(all->full[1])});
+    assert_int_equal(plan->revision, all->full[1]->said->until_revision);
+    sr_plan_free(plan);
+    sr_plan_free(all);
+    sr_free(changes.names);
+    world_close(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -366,6 +390,7 @@ int main(void)
         cmocka_unit_test(test_one_moment_is_promised_and_kept),
         cmocka_unit_test(test_a_later_snapshot_says_an_earlier_time),
         cmocka_unit_test(test_no_time_is_promised_that_changes_do_not_reach),
+        cmocka_unit_test(test_the_time_of_a_snapshot_is_always_reached),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
