@@ -130,7 +130,8 @@ static int fetch_from(const struct sr_live_etcd *etcd, const char *endpoint, cha
     char url[512];
     snprintf(url, sizeof(url), "%s%.*s", strstr(endpoint, "://") == NULL ? scheme : "",
              (int)strlen(endpoint) - (endpoint[strlen(endpoint) - 1] == '/'), endpoint);
-    struct fetch fetch = {.etcd = etcd, .password = password, .fd = -1};
+    struct fetch fetch = {.etcd = etcd, .fd = -1};
+    fetch.password = password;
     fetch.target = (struct sr_grpc_target){
         .endpoint = url,
         .ca = options->ca,

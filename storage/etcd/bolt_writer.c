@@ -242,7 +242,7 @@ int sr_bolt_writer_end_bucket(struct sr_bolt_writer *writer, const char *name, s
     size_t count = writer->bucket_count;
     sr_check(count < BUCKETS_MAX && strlen(name) < sizeof(writer->buckets[0].name));
     sr_check(count == 0 || strcmp(writer->buckets[count - 1].name, name) < 0);
-    strcpy(writer->buckets[count].name, name);
+    memcpy(writer->buckets[count].name, name, strlen(name) + 1);
     writer->buckets[count].root = end_tree(writer);
     writer->bucket_count++;
     return failure_of(writer, err);
