@@ -77,7 +77,7 @@ enum sr_api_error service_refusal(struct sr_service *service, const struct sr_ca
         return SR_API_STORE_FAILED;
     }
     if (service_is_quarantined(service) && (method->also & ON_QUARANTINED) == 0) {
-        return SR_API_ACCUSED;
+        return SR_API_QUARANTINED;
     }
     if (!service->is_learner || (method->also & ON_LEARNER) != 0 ||
         (method->run == service_range &&

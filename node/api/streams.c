@@ -78,7 +78,7 @@ void service_streams_tick(struct sr_service *service, uint64_t now_ns)
     struct sr_consensus_info info;
     sr_consensus_info(service->context->consensus, &info);
     if (service_is_quarantined(service)) {
-        service_streams_fail_all(service, SR_API_ACCUSED);
+        service_streams_fail_all(service, SR_API_QUARANTINED);
     }
     struct sr_list *next = NULL;
     for (struct sr_list *at = service->streams.next; at != &service->streams; at = next) {

@@ -584,9 +584,9 @@ static void a_quarantined_node_does_not_serve(void **state)
     settle(world);
     assert_int_equal(alarms_in(test, MEMBER_ID), 1);
     assert_int_equal(health(world), 2);
-    expect_error(call_range(world, "k", "", true), SR_API_ACCUSED);
-    expect_error(call_put(world, "k", "v"), SR_API_ACCUSED);
-    expect_error(member_remove(world, 5), SR_API_ACCUSED);
+    expect_error(call_range(world, "k", "", true), SR_API_QUARANTINED);
+    expect_error(call_put(world, "k", "v"), SR_API_QUARANTINED);
+    expect_error(member_remove(world, 5), SR_API_QUARANTINED);
     Strongroom__V1__MemberStatusRequest request = STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
     release(expect_reply(call(world, "/strongroom.v1.Cluster/MemberStatus", &request.base),
                          &strongroom__v1__member_status_response__descriptor));
