@@ -247,7 +247,7 @@ static void put_overview(const struct sr_admin_options *node, struct sr_buf *pag
                          SR_FAMILY_COUNTER, (long long)overview.controller.unclear);
     sr_exposition_single(page, "leader_hand_overs_total",
                          "Leadership handed to a preferred zone by this node.", SR_FAMILY_COUNTER,
-                         (long long)overview.controller.hand_overs);
+                         (long long)overview.controller.transfers);
 }
 
 /* ---- Peers ---- */

@@ -36,7 +36,7 @@ struct sr_controller {
     bool lacked_space;       /* at the last round */
     uint64_t alarm_after_ms; /* no NOSPACE raised or cleared before */
     struct sr_replica_check replica_check;
-    _Atomic uint64_t hand_overs;
+    _Atomic uint64_t transfers;
 };
 
 static const struct sr_controller_env *env_of(const struct sr_controller *controller)
@@ -282,7 +282,7 @@ static void prefer(struct sr_controller *controller, uint64_t now_ms, bool leads
             }
         }
     } else if (to != 0) {
-        atomic_fetch_add(&controller->hand_overs, 1);
+        atomic_fetch_add(&controller->transfers, 1);
         hand_over(controller, to, "its zone is preferred");
     }
 }
@@ -381,5 +381,5 @@ void sr_controller_counts(const struct sr_controller *controller, struct sr_cont
     *ret = (struct sr_controller_counts){.checks = atomic_load(&controller->replica_check.checks),
                                          .odd = atomic_load(&controller->replica_check.odd),
                                          .unclear = atomic_load(&controller->replica_check.unclear),
-                                         .hand_overs = atomic_load(&controller->hand_overs)};
+                                         .transfers = atomic_load(&controller->transfers)};
 }

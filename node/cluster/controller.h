@@ -85,10 +85,10 @@ unsigned sr_controller_feature_level(const struct sr_controller *controller);
 
 /* What this node has counted while it led. */
 struct sr_controller_counts {
-    uint64_t checks;     /* with equal states on more than half of the members */
-    uint64_t odd;        /* members found to differ */
-    uint64_t unclear;    /* with different states, and no majority for any */
-    uint64_t hand_overs; /* leadership transfers to a preferred zone */
+    uint64_t checks;    /* with equal states on more than half of the members */
+    uint64_t odd;       /* members found to differ */
+    uint64_t unclear;   /* with different states, and no majority for any */
+    uint64_t transfers; /* leadership transfers to a preferred zone */
 };
 /* Any thread. */
 void sr_controller_counts(const struct sr_controller *controller, struct sr_controller_counts *ret);

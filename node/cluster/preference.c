@@ -83,7 +83,7 @@ static void watch(struct sr_preference *preference, uint64_t now_ms,
         } else if (preference->seen[at].healthy_since_ms == 0) {
             preference->seen[at].healthy_since_ms = now_ms;
         } else if (now_ms - preference->seen[at].healthy_since_ms >= FORGIVEN_MS) {
-            preference->seen[at].hand_overs = 0;
+            preference->seen[at].transfers = 0;
         }
     }
 }
@@ -92,7 +92,7 @@ static bool is_steady(const struct sr_preference *preference, uint64_t now_ms, u
 {
     size_t at = place_of(preference, id);
     uint64_t needed_ms = HEALTHY_MS_MIN;
-    for (unsigned i = 0; i < preference->seen[at].hand_overs && needed_ms < HEALTHY_MS_MAX; i++) {
+    for (unsigned i = 0; i < preference->seen[at].transfers && needed_ms < HEALTHY_MS_MAX; i++) {
         needed_ms *= 2;
     }
     needed_ms = needed_ms < HEALTHY_MS_MAX ? needed_ms : HEALTHY_MS_MAX;
@@ -135,7 +135,7 @@ uint64_t sr_preference_tick(struct sr_preference *preference, uint64_t now_ms, u
     uint64_t chosen = choose(preference, now_ms, rank_of(preference, own->zone), members, count);
     if (chosen != 0) {
         size_t at = place_of(preference, chosen);
-        preference->seen[at].hand_overs++;
+        preference->seen[at].transfers++;
         preference->seen[at].healthy_since_ms = now_ms; /* it earns the next one anew */
     }
     return chosen;

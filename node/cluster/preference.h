@@ -20,7 +20,7 @@ struct sr_preference {
     struct {
         uint64_t id;
         uint64_t healthy_since_ms; /* 0: it is not */
-        unsigned hand_overs;       /* transfers that count against it */
+        unsigned transfers;        /* transfers that count against it */
     } seen[SR_MEMBERS_MAX];
     size_t seen_count;
 };

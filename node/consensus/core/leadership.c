@@ -148,7 +148,7 @@ static uint64_t best_heir(struct sr_core *core, raft_index least, bool as_learne
 
 /* Transfer leadership to the voter with the longest log, if that reaches @least. It takes over
  * soonest. libraft itself might choose a voter that is down. */
-static void hand_over(struct sr_core *core, raft_index least, const char *how)
+static void transfer_leadership(struct sr_core *core, raft_index least, const char *how)
 {
     if (!sr_core_leads(core) || raft_transferee(&core->raft) != 0 || core->raft.transfer != NULL) {
         return;
@@ -189,12 +189,13 @@ void sr_core_leadership_turn(struct sr_core *core)
 {
     core->transfer_wait.waits = false;
     if (core->stepping_down || core->yielding || core->retiring) {
-        hand_over(core, 0, "hands leadership over");
+        transfer_leadership(core, 0, "hands leadership over");
     } else if (sr_core_log_hangs(core)) {
         /* No write is answered before our own log has it, so a member with a working disk should
          * lead. If all disks hang, perhaps on one storage, nobody has more than we do, and we stay.
          */
-        hand_over(core, core->persisted + 1, "hands leadership over: its disk does not answer");
+        transfer_leadership(core, core->persisted + 1,
+                            "hands leadership over: its disk does not answer");
     } else {
         move(core);
         sr_core_space_turn(core);

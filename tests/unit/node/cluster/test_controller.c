@@ -557,7 +557,7 @@ static void leadership_goes_to_the_preferred_zone(void **state)
     world.progress[1].caught_up = true;
     rounds(12);
     assert_int_equal(world.moved_to, 6);
-    assert_int_equal(counts().hand_overs, 1);
+    assert_int_equal(counts().transfers, 1);
 }
 
 static void the_quarantined_is_not_preferred(void **state)
