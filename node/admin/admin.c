@@ -15,9 +15,9 @@
 #include "node/admin/admin_tls.h"
 #include "node/admin/exposition.h"
 #include "node/admin/health.h"
+#include "node/admin/members_page.h"
+#include "node/admin/members_view.h"
 #include "node/admin/metrics_page.h"
-#include "node/admin/standing.h"
-#include "node/admin/standing_page.h"
 #include "node/admin/visitors.h"
 
 #define CONNECTION_TIMEOUT_S 10

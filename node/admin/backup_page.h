@@ -7,7 +7,7 @@
 #define SR_NODE_ADMIN_BACKUP_PAGE_H
 
 #include "base/json.h"
-#include "node/admin/standing_page.h"
+#include "node/admin/members_page.h"
 #include "proto/offsite.pb-c.h"
 
 /* What both pages need, read once. */

@@ -10,8 +10,8 @@
 #include "base/json.h"
 #include "node/admin/etcd_metrics.h"
 #include "node/admin/exposition.h"
+#include "node/admin/members_view.h"
 #include "node/admin/metrics_page.h"
-#include "node/admin/standing.h"
 #include "proto/gateway.h"
 
 /* Whether @query has the parameter @wanted, "name" or "name=value". A name alone matches any value.

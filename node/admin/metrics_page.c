@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/admin/exposition.h"
-#include "node/admin/standing_page.h"
+#include "node/admin/members_page.h"
 #include "proto/limits.h"
 #include "storage/mvcc/leases.h"
 
@@ -379,7 +379,7 @@ void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page)
     put_one(page, watch_families, COUNT(watch_families), node->watches);
     put_overview(node, page);
     put_peers(node, page);
-    sr_standing_metrics(node, page);
+    sr_members_metrics(node, page);
     sr_backup_metrics(node, page);
     put_clients(node, page);
     sr_process_metrics(page);

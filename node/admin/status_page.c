@@ -4,11 +4,11 @@
  * large numbers. What is not known is null.
  */
 #include "base/json.h"
-#include "node/admin/standing.h"
-#include "node/admin/standing_page.h"
+#include "node/admin/members_page.h"
+#include "node/admin/members_view.h"
 #include "proto/member.h"
 
-static void put_progress(struct sr_json *json, const struct sr_admin_standing *standing,
+static void put_progress(struct sr_json *json, const struct sr_admin_members *view,
                          const struct sr_member_progress *progress)
 {
     static const char *const unknown[] = {"up",          "caught_up",   "set_back",
@@ -24,7 +24,7 @@ static void put_progress(struct sr_json *json, const struct sr_admin_standing *s
     sr_json_bool(json, "caught_up", progress->caught_up);
     sr_json_bool(json, "set_back", progress->set_back);
     sr_json_number(json, "match_index", progress->match_index);
-    sr_json_number(json, "lag_entries", sr_admin_lag(standing, progress));
+    sr_json_number(json, "lag_entries", sr_admin_lag(view, progress));
     if (progress->image_total == 0) {
         sr_json_null(json, "image");
         return;
@@ -35,9 +35,9 @@ static void put_progress(struct sr_json *json, const struct sr_admin_standing *s
     sr_json_end(json, '}');
 }
 
-static void put_members(struct sr_json *json, const struct sr_admin_standing *standing)
+static void put_members(struct sr_json *json, const struct sr_admin_members *view)
 {
-    const Strongroom__ClusterRecord *record = standing->record;
+    const Strongroom__ClusterRecord *record = view->record;
     sr_json_line(json, " ");
     sr_json_begin(json, "members", '[');
     for (size_t i = 0; record != NULL && i < record->n_members; i++) {
@@ -48,18 +48,18 @@ static void put_members(struct sr_json *json, const struct sr_admin_standing *st
         sr_json_text(json, "name", member->name);
         sr_json_text(json, "zone", member->zone);
         sr_json_text(json, "peer_address", member->peer_address);
-        sr_json_bool(json, "leader", member->id == standing->info.leader);
+        sr_json_bool(json, "leader", member->id == view->info.leader);
         sr_json_text(json, "wanted", member->voter ? "voter" : "learner");
         sr_json_number(json, "feature_level", member->feature_level);
-        put_progress(json, standing, sr_admin_progress(standing, member->id));
+        put_progress(json, view, sr_admin_progress(view, member->id));
         sr_json_end(json, '}');
     }
     sr_json_end(json, ']');
 }
 
-static void put_alarms(struct sr_json *json, const struct sr_admin_standing *standing)
+static void put_alarms(struct sr_json *json, const struct sr_admin_members *view)
 {
-    const Strongroom__ClusterRecord *record = standing->record;
+    const Strongroom__ClusterRecord *record = view->record;
     sr_json_line(json, " ");
     sr_json_begin(json, "alarms", '[');
     for (size_t i = 0; record != NULL && i < record->n_alarms; i++) {
@@ -107,7 +107,7 @@ static void put_consensus(struct sr_json *json, const struct sr_consensus_info *
 }
 
 static void put_node(struct sr_json *json, const struct sr_admin_options *node,
-                     const struct sr_admin_standing *standing)
+                     const struct sr_admin_members *view)
 {
     sr_json_text(json, "node", node->node_name);
     sr_json_text(json, "zone", node->zone);
@@ -115,24 +115,24 @@ static void put_node(struct sr_json *json, const struct sr_admin_options *node,
     sr_json_id(json, "id", node->member_id);
     sr_json_id(json, "cluster_id", node->cluster_id);
     sr_json_text(json, "version", STRONGROOM_VERSION);
-    put_consensus(json, &standing->info);
+    put_consensus(json, &view->info);
     sr_json_number(json, "durable_index", sr_store_durable_index(node->store));
     sr_json_integer(json, "revision", sr_store_revision(node->store));
     sr_json_integer(json, "compact_revision", sr_store_compact_revision(node->store));
 }
 
-static void put_cluster(struct sr_json *json, const struct sr_admin_standing *standing)
+static void put_cluster(struct sr_json *json, const struct sr_admin_members *view)
 {
-    const Strongroom__ClusterRecord *record = standing->record;
+    const Strongroom__ClusterRecord *record = view->record;
     sr_json_line(json, " ");
     sr_json_number(json, "epoch", record == NULL ? 0 : record->epoch);
-    if (standing->progress_age_ms == UINT64_MAX) {
+    if (view->progress_age_ms == UINT64_MAX) {
         sr_json_null(json, "progress_age_ms");
     } else {
-        sr_json_number(json, "progress_age_ms", standing->progress_age_ms);
+        sr_json_number(json, "progress_age_ms", view->progress_age_ms);
     }
-    if (standing->has_zones) {
-        sr_json_integer(json, "zones_survivable", standing->zones_survivable);
+    if (view->has_zones) {
+        sr_json_integer(json, "zones_survivable", view->zones_survivable);
     } else {
         sr_json_null(json, "zones_survivable");
     }
@@ -141,16 +141,16 @@ static void put_cluster(struct sr_json *json, const struct sr_admin_standing *st
 void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page)
 {
     struct sr_json json = {.out = page};
-    struct sr_admin_standing standing;
-    sr_admin_standing_get(node, &standing);
+    struct sr_admin_members view;
+    sr_admin_members_get(node, &view);
     sr_json_begin(&json, NULL, '{');
-    put_node(&json, node, &standing);
-    put_cluster(&json, &standing);
+    put_node(&json, node, &view);
+    put_cluster(&json, &view);
     put_fetching(&json, node);
-    put_members(&json, &standing);
-    put_alarms(&json, &standing);
+    put_members(&json, &view);
+    put_alarms(&json, &view);
     sr_backup_page(node, &json);
     sr_json_end(&json, '}');
     sr_buf_append_u8(page, '\n');
-    sr_admin_standing_free(&standing);
+    sr_admin_members_free(&view);
 }

@@ -5,7 +5,7 @@
  */
 #include "base/check.h"
 #include "node/api/internal.h"
-#include "node/cluster/standing.h"
+#include "node/cluster/member_health.h"
 #include "storage/state/cluster.h"
 
 /* The leader tells the progress each second. After this long it says nothing about now. */
@@ -98,7 +98,7 @@ bool service_zone_members(const struct sr_service *service, const Strongroom__Cl
     if (!service_progress(service, progress, &count)) {
         return false;
     }
-    sr_standing(record, progress, count, out);
+    sr_member_health(record, progress, count, out);
     return true;
 }
 

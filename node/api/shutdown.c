@@ -8,8 +8,8 @@
 #include <inttypes.h>
 
 #include "base/log.h"
+#include "node/cluster/member_health.h"
 #include "node/cluster/rules.h"
-#include "node/cluster/standing.h"
 #include "storage/state/cluster.h"
 
 /* Longer than the 2 s in which an applied removal is answered (node/api/member_changes.c). */
@@ -29,7 +29,7 @@ static void log_broken_rule(const struct sr_config *config, uint64_t self, struc
         return; /* nothing is known that a rule could judge */
     }
     struct sr_zone_member members[SR_MEMBERS_MAX];
-    sr_standing(record, progress, count, members);
+    sr_member_health(record, progress, count, members);
     char sentence[SR_RULE_TEXT_MAX];
     enum sr_rule rule = SR_RULE_NONE;
     for (size_t i = 0; i < record->n_members; i++) {

@@ -3,19 +3,19 @@
  * Joins two sources: the cluster record says who the members are, and the leader's last message how
  * far they are. Either may be missing.
  */
-#include "node/admin/standing.h"
+#include "node/admin/members_view.h"
 
 #include "base/check.h"
-#include "node/cluster/standing.h"
+#include "node/cluster/member_health.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/cluster.h"
 
 /* The leader tells the progress each second. After this long it says nothing about now. */
 #define PROGRESS_AGE_MAX_MS 10000
 
-void sr_admin_standing_get(const struct sr_admin_options *node, struct sr_admin_standing *ret)
+void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_members *ret)
 {
-    *ret = (struct sr_admin_standing){0};
+    *ret = (struct sr_admin_members){0};
     sr_consensus_info(node->consensus, &ret->info);
     if (sr_store_cluster(node->store, &ret->record, NULL) != SR_OK) {
         ret->record = NULL;
@@ -27,35 +27,35 @@ void sr_admin_standing_get(const struct sr_admin_options *node, struct sr_admin_
                      ret->progress_age_ms <= PROGRESS_AGE_MAX_MS;
     if (ret->has_zones) {
         struct sr_zone_member zones[SR_MEMBERS_MAX];
-        sr_standing(ret->record, ret->progress, ret->progress_count, zones);
+        sr_member_health(ret->record, ret->progress, ret->progress_count, zones);
         ret->zones_survivable = sr_zones_survivable(zones, ret->record->n_members);
     }
 }
 
-void sr_admin_standing_free(struct sr_admin_standing *standing)
+void sr_admin_members_free(struct sr_admin_members *view)
 {
-    if (standing->record != NULL) {
-        strongroom__cluster_record__free_unpacked(standing->record, NULL);
+    if (view->record != NULL) {
+        strongroom__cluster_record__free_unpacked(view->record, NULL);
     }
 }
 
-const struct sr_member_progress *sr_admin_progress(const struct sr_admin_standing *standing,
+const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members *view,
                                                    uint64_t member)
 {
-    for (size_t i = 0; i < standing->progress_count; i++) {
-        if (standing->progress[i].id == member) {
-            return &standing->progress[i];
+    for (size_t i = 0; i < view->progress_count; i++) {
+        if (view->progress[i].id == member) {
+            return &view->progress[i];
         }
     }
     return NULL;
 }
 
-uint64_t sr_admin_lag(const struct sr_admin_standing *standing,
+uint64_t sr_admin_lag(const struct sr_admin_members *view,
                       const struct sr_member_progress *progress)
 {
     uint64_t most = 0;
-    for (size_t i = 0; i < standing->progress_count; i++) {
-        uint64_t match = standing->progress[i].match_index;
+    for (size_t i = 0; i < view->progress_count; i++) {
+        uint64_t match = view->progress[i].match_index;
         most = match > most ? match : most;
     }
     return most - progress->match_index;

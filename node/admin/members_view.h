@@ -3,15 +3,15 @@
  * What this node knows of the members, for /status and /metrics: read once, so that all parts of a
  * page agree. For node/admin only.
  */
-#ifndef SR_NODE_ADMIN_STANDING_H
-#define SR_NODE_ADMIN_STANDING_H
+#ifndef SR_NODE_ADMIN_MEMBERS_VIEW_H
+#define SR_NODE_ADMIN_MEMBERS_VIEW_H
 
 #include "node/admin/admin.h"
 #include "node/admin/health.h"
 #include "node/cluster/zones.h"
 #include "proto/cluster.pb-c.h"
 
-struct sr_admin_standing {
+struct sr_admin_members {
     struct sr_consensus_info info;
     Strongroom__ClusterRecord *record; /* NULL: it could not be read */
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -21,14 +21,14 @@ struct sr_admin_standing {
     int zones_survivable;     /* -1: there is no majority even now */
 };
 
-/* Read it. Free it with sr_admin_standing_free. */
-void sr_admin_standing_get(const struct sr_admin_options *node, struct sr_admin_standing *ret);
-void sr_admin_standing_free(struct sr_admin_standing *standing);
+/* Read it. Free it with sr_admin_members_free. */
+void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_members *ret);
+void sr_admin_members_free(struct sr_admin_members *view);
 /* How far @member is. NULL: the leader has not told. */
-const struct sr_member_progress *sr_admin_progress(const struct sr_admin_standing *standing,
+const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members *view,
                                                    uint64_t member);
 /* How many entries of the leader's log the member lacks. */
-uint64_t sr_admin_lag(const struct sr_admin_standing *standing,
+uint64_t sr_admin_lag(const struct sr_admin_members *view,
                       const struct sr_member_progress *progress);
 /* "none", "learner" or "voter"; "unknown" if @progress is NULL. */
 const char *sr_admin_role_name(const struct sr_member_progress *progress);

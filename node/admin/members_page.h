@@ -4,8 +4,8 @@
  * are comes from the record that this node has applied, how far they are from what the leader last
  * told.
  */
-#ifndef SR_NODE_ADMIN_STANDING_PAGE_H
-#define SR_NODE_ADMIN_STANDING_PAGE_H
+#ifndef SR_NODE_ADMIN_MEMBERS_PAGE_H
+#define SR_NODE_ADMIN_MEMBERS_PAGE_H
 
 #include "base/buf.h"
 #include "base/json.h"
@@ -14,7 +14,7 @@
 /* Append GET /status: one JSON object. docs/operations has its fields. */
 void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page);
 /* Append the metrics of the members, and of snapshots between them. */
-void sr_standing_metrics(const struct sr_admin_options *node, struct sr_buf *page);
+void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 /* Append what is known of backups: as the member "offsite" of the object, and as metrics. */
 void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json);
 void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page);

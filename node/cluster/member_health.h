@@ -3,15 +3,16 @@
  * The members as the rules see them. The cluster record says who they are, and the leader has said
  * how far they are. A pure function for any thread.
  */
-#ifndef SR_NODE_CLUSTER_STANDING_H
-#define SR_NODE_CLUSTER_STANDING_H
+#ifndef SR_NODE_CLUSTER_MEMBER_HEALTH_H
+#define SR_NODE_CLUSTER_MEMBER_HEALTH_H
 
 #include "node/cluster/zones.h"
 #include "node/consensus/core/progress.h"
 #include "proto/cluster.pb-c.h"
 
 /* Fill @out with one entry for each member of @record, in its order. Texts belong to @record. */
-void sr_standing(const Strongroom__ClusterRecord *record, const struct sr_member_progress *progress,
-                 size_t count, struct sr_zone_member *out);
+void sr_member_health(const Strongroom__ClusterRecord *record,
+                      const struct sr_member_progress *progress, size_t count,
+                      struct sr_zone_member *out);
 
 #endif

@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "node/admin/exposition.h"
-#include "node/admin/standing.h"
-#include "node/admin/standing_page.h"
+#include "node/admin/members_page.h"
+#include "node/admin/members_view.h"
 #include "proto/member.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
@@ -38,7 +38,7 @@ static const struct sr_family receiver_families[] = {
 
 enum column { UP, CAUGHT_UP, SET_BACK, LAG, SNAPSHOT_BYTES, SNAPSHOT_TOTAL };
 
-static long long value_of(const struct sr_admin_standing *standing,
+static long long value_of(const struct sr_admin_members *view,
                           const struct sr_member_progress *progress, enum column column)
 {
     switch (column) {
@@ -49,7 +49,7 @@ static long long value_of(const struct sr_admin_standing *standing,
     case SET_BACK:
         return progress->set_back;
     case LAG:
-        return (long long)sr_admin_lag(standing, progress);
+        return (long long)sr_admin_lag(view, progress);
     case SNAPSHOT_BYTES:
         return (long long)progress->image_bytes;
     default:
@@ -57,14 +57,14 @@ static long long value_of(const struct sr_admin_standing *standing,
     }
 }
 
-static void put_column(const struct sr_admin_standing *standing, const char *name, const char *help,
+static void put_column(const struct sr_admin_members *view, const char *name, const char *help,
                        enum column column, struct sr_buf *page)
 {
-    const Strongroom__ClusterRecord *record = standing->record;
+    const Strongroom__ClusterRecord *record = view->record;
     sr_exposition_header(page, name, help, SR_FAMILY_GAUGE);
     for (size_t i = 0; record != NULL && i < record->n_members; i++) {
         const Strongroom__MemberRecord *member = record->members[i];
-        const struct sr_member_progress *progress = sr_admin_progress(standing, member->id);
+        const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
         if (progress == NULL) {
             continue;
         }
@@ -75,14 +75,14 @@ static void put_column(const struct sr_admin_standing *standing, const char *nam
         sr_labels_add(&labels, "id", id);
         sr_labels_add(&labels, "zone", member->zone);
         sr_exposition_integer(page, name, (const char *)labels.data,
-                              value_of(standing, progress, column));
+                              value_of(view, progress, column));
         sr_buf_close(&labels);
     }
 }
 
-static void put_alarms(const struct sr_admin_standing *standing, struct sr_buf *page)
+static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
 {
-    const Strongroom__ClusterRecord *record = standing->record;
+    const Strongroom__ClusterRecord *record = view->record;
     sr_exposition_header(page, "alarm", "1 for each alarm that is raised.", SR_FAMILY_GAUGE);
     for (size_t i = 0; record != NULL && i < record->n_alarms; i++) {
         struct sr_buf labels = {0};
@@ -104,25 +104,24 @@ static void put_one(struct sr_buf *page, const struct sr_family *families, size_
     }
 }
 
-void sr_standing_metrics(const struct sr_admin_options *node, struct sr_buf *page)
+void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page)
 {
-    struct sr_admin_standing standing;
-    sr_admin_standing_get(node, &standing);
-    put_column(&standing, "member_up", "Whether the leader can talk to this member.", UP, page);
-    put_column(&standing, "member_caught_up", "Whether this member has caught up.", CAUGHT_UP,
-               page);
-    put_column(&standing, "member_set_back",
+    struct sr_admin_members view;
+    sr_admin_members_get(node, &view);
+    put_column(&view, "member_up", "Whether the leader can talk to this member.", UP, page);
+    put_column(&view, "member_caught_up", "Whether this member has caught up.", CAUGHT_UP, page);
+    put_column(&view, "member_set_back",
                "Whether this member has less than it once had: it has no vote yet.", SET_BACK,
                page);
-    put_column(&standing, "member_lag_entries",
-               "Entries of the leader's log that this member lacks.", LAG, page);
-    put_column(&standing, "member_image_bytes",
+    put_column(&view, "member_lag_entries", "Entries of the leader's log that this member lacks.",
+               LAG, page);
+    put_column(&view, "member_image_bytes",
                "Bytes that this member has of the image that it is fetching.", SNAPSHOT_BYTES,
                page);
-    put_column(&standing, "member_image_total_bytes",
+    put_column(&view, "member_image_total_bytes",
                "About how many bytes that image has; 0: it fetches none.", SNAPSHOT_TOTAL, page);
-    put_alarms(&standing, page);
+    put_alarms(&view, page);
     put_one(page, sender_families, COUNT(sender_families), node->snapshot_sender);
     put_one(page, receiver_families, COUNT(receiver_families), node->snapshot_receiver);
-    sr_admin_standing_free(&standing);
+    sr_admin_members_free(&view);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "node/cluster/standing.h"
+#include "node/cluster/member_health.h"
 
 static const struct sr_member_progress *find_progress(const struct sr_member_progress *progress,
                                                       size_t count, uint64_t id)
@@ -12,8 +12,9 @@ static const struct sr_member_progress *find_progress(const struct sr_member_pro
     return NULL;
 }
 
-void sr_standing(const Strongroom__ClusterRecord *record, const struct sr_member_progress *progress,
-                 size_t count, struct sr_zone_member *out)
+void sr_member_health(const Strongroom__ClusterRecord *record,
+                      const struct sr_member_progress *progress, size_t count,
+                      struct sr_zone_member *out)
 {
     for (size_t i = 0; i < record->n_members; i++) {
         const Strongroom__MemberRecord *member = record->members[i];
