@@ -37,14 +37,15 @@ static int refuse_option(const struct source *source, const char *option, const 
     return -1;
 }
 
+/* Leading zeros may be missing: `snapshot status --json` prints ids without them. */
 static int take_cluster(struct source *source, const char *value)
 {
     char *end = NULL;
     errno = 0;
     unsigned long long id = strtoull(value, &end, 16);
-    if (errno != 0 || *end != '\0' || strlen(value) != 16 || id == 0 ||
-        strspn(value, "0123456789abcdefABCDEF") != 16) {
-        return refuse_option(source, "cluster", value, "this must be 16 hexadecimal digits");
+    if (errno != 0 || *end != '\0' || id == 0 ||
+        strspn(value, "0123456789abcdefABCDEF") != strlen(value)) {
+        return refuse_option(source, "cluster", value, "this must be up to 16 hexadecimal digits");
     }
     source->cluster_id = id;
     return 1;

@@ -282,7 +282,7 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
     refused("is not sealed for recovery key", key=other)
     refused("No such file", key=shipped.path / "missing.key")
     refused("signed by", "--signed-by", "SHA256:" + "ab" * 32)
-    refused("there is nothing of cluster 00000000000000aa", "--cluster", "00000000000000aa")
+    refused("there is nothing of cluster 00000000000000aa", "--cluster", "aa")
     refused("is known to have been shipped", "--known", "1000000")
     archive = next(iter(shipped.target.glob("*/snapshots/*.sra")))
     good = archive.read_bytes()
