@@ -52,16 +52,27 @@ int sr_plan_look_at_newest(struct sr_planning *planning, struct sr_err *err)
     return status;
 }
 
-/* The time that a backup says is reached by that backup, even if others show that its clock was
- * fast. `snapshot status` names that time, and does not know of backups whose claim was lost. */
+/* Whether @plan has all of a backup that says @time_ms. Then that time is reached, even if others
+ * show that the clock was fast: `snapshot status` names it, and does not know of backups whose
+ * claim was lost. */
+static bool has_backup_of(const struct sr_plan *plan, uint64_t time_ms)
+{
+    for (size_t i = 0; i < plan->full_count; i++) {
+        if (sr_plan_time(plan->full[i]) == time_ms &&
+            plan->full[i]->said->until_revision <= plan->revision) {
+            return true;
+        }
+    }
+    return sr_plan_time(sr_plan_last(plan)) == time_ms;
+}
+
 bool sr_plan_is_enough(const struct sr_planning *planning)
 {
     const struct sr_plan_wish *wish = planning->wish;
     if (wish->time_ms == 0) {
         return wish->revision != 0 && planning->plan->revision >= wish->revision;
     }
-    return planning->reached_ms >= wish->time_ms ||
-           sr_plan_time(sr_plan_last(planning->plan)) == wish->time_ms;
+    return planning->reached_ms >= wish->time_ms || has_backup_of(planning->plan, wish->time_ms);
 }
 
 static int check_age(const struct sr_planning *planning, struct sr_err *err)

@@ -375,6 +375,28 @@ static void test_the_time_of_a_snapshot_is_always_reached(void **state)
     world_close(world);
 }
 
+/* The second of three snapshots says the earliest time, and no changes lead to the third. */
+static void test_its_time_is_reached_by_a_later_snapshot_too(void **state)
+{
+    struct world *world = open_world();
+    (void)state;
+    for (unsigned i = 0; i < 3; i++) {
+        unsigned number = i == 1 ? 3 : 2;
+        hold_changes(world, true);
+        let_ship(world, number, i == 1 ? 0 : 10 * MINUTE);
+        ship_some(world, 5);
+        atomic_store(&world->members[number - 1].full.wanted, true);
+        world_run(world, SECOND, SECOND);
+    }
+    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_plan_wish){0});
+    struct sr_plan *plan =
+        shipped_plan_ok(world, &(struct sr_plan_wish){.time_ms = sr_plan_time(all->full[1])});
+    assert_int_equal(plan->revision, all->full[2]->said->until_revision);
+    sr_plan_free(plan);
+    sr_plan_free(all);
+    world_close(world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -391,6 +413,7 @@ int main(void)
         cmocka_unit_test(test_a_later_snapshot_says_an_earlier_time),
         cmocka_unit_test(test_no_time_is_promised_that_changes_do_not_reach),
         cmocka_unit_test(test_the_time_of_a_snapshot_is_always_reached),
+        cmocka_unit_test(test_its_time_is_reached_by_a_later_snapshot_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
