@@ -176,3 +176,18 @@ uint64_t sr_read_u64(struct sr_reader *reader)
     struct sr_bytes bytes = sr_read_bytes(reader, 8);
     return bytes.data == NULL ? 0 : sr_get_u64(bytes.data);
 }
+
+uint64_t sr_read_varint(struct sr_reader *reader)
+{
+    uint64_t value = 0;
+    for (unsigned shift = 0; shift < 64 && !reader->failed && reader->offset < reader->size;
+         shift += 7) {
+        uint8_t byte = reader->data[reader->offset++];
+        value |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80) {
+            return value;
+        }
+    }
+    reader->failed = true;
+    return 0;
+}

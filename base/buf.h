@@ -99,4 +99,17 @@ static inline uint64_t sr_get_u64(const uint8_t *in)
     return __builtin_bswap64(value);
 }
 
+/* A number in groups of seven bits, the lowest first, as in protobuf. It takes 10 bytes at most.
+ * Returns its end. */
+static inline uint8_t *sr_put_varint(uint8_t *out, uint64_t value)
+{
+    for (; value >= 0x80; value >>= 7) {
+        *out++ = (uint8_t)(value | 0x80);
+    }
+    *out++ = (uint8_t)value;
+    return out;
+}
+/* Read one. The reader fails if the number does not end in time. */
+uint64_t sr_read_varint(struct sr_reader *reader);
+
 #endif

@@ -9,6 +9,7 @@
  *   3  the backup catalogue and the archive secret (proto/offsite.proto)
  *   4  what members and backups need when one of them forgets, lies or is replaced
  *   5  leases, users and roles; times of full backups as a restore sees them
+ *   6  versions are stored in a shorter form (storage/mvcc/record.h)
  */
 #ifndef SR_PROTO_LEVEL_H
 #define SR_PROTO_LEVEL_H
@@ -17,8 +18,9 @@
 #define SR_FEATURE_LEVEL_OFFSITE 3
 #define SR_FEATURE_LEVEL_TRUST   4
 #define SR_FEATURE_LEVEL_LEASES  5
+#define SR_FEATURE_LEVEL_SHORT   6
 
 /* What this program knows. */
-#define SR_FEATURE_LEVEL 5
+#define SR_FEATURE_LEVEL 6
 
 #endif

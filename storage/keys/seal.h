@@ -57,6 +57,8 @@ enum {
     SR_DOMAIN_ARCHIVE = 9,      /* pieces of an archive */
     SR_DOMAIN_ARCHIVE_KEY = 10, /* keys of archives, wrapped */
     SR_DOMAIN_LEASE = 11,
+    SR_DOMAIN_SHORT_RECORD = 12, /* this and the next: as the first two, in the short form */
+    SR_DOMAIN_SHORT_HEADER = 13,
 };
 
 /* @size random bytes from the system; aborts if there are none. */

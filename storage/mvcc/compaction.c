@@ -67,22 +67,19 @@ static int parse_event(const MDB_val *key, const MDB_val *data, struct event *re
                        struct sr_err *err)
 {
     const uint8_t *bytes = key->mv_data;
-    struct sr_reader reader = sr_reader_of(data->mv_data, data->mv_size);
-    size_t encrypted_name_size = sr_read_u16(&reader);
+    struct sr_record record;
 
     if (key->mv_size != SR_LOG_KEY_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "log: a key of %zu bytes", key->mv_size);
     }
     ret->revision = (int64_t)sr_get_u64(bytes);
     ret->sub = sr_get_u32(bytes + 8);
-    if (encrypted_name_size > (size_t)SR_ENCRYPTED_NAME_BYTES_MAX) {
+    if (sr_record_split(data, ret->revision, &record, NULL) != SR_OK || bytes[12] != 0 ||
+        bytes[13] != 0) {
         return damaged(ret->revision, "impossible record", err);
     }
-    sr_read_copy(&reader, ret->key.bytes, encrypted_name_size);
-    if (reader.failed || bytes[12] != 0 || bytes[13] != 0) {
-        return damaged(ret->revision, "impossible record", err);
-    }
-    ret->key.encrypted_name_size = encrypted_name_size;
+    ret->key.encrypted_name_size = record.encrypted_name.size;
+    memcpy(ret->key.bytes, record.encrypted_name.data, record.encrypted_name.size);
     return SR_OK;
 }
 
@@ -124,20 +121,15 @@ static int read_group(struct slice *slice, int64_t revision, uint32_t sub, size_
 static int remove_record(struct slice *slice, size_t encrypted_name_size,
                          const struct sr_version *version, struct sr_err *err)
 {
-    size_t pieces = sr_record_pieces(encrypted_name_size, version->value_size);
-    uint8_t bytes[SR_LOG_KEY_BYTES];
+    size_t size = 1;
 
-    for (size_t piece = 0; piece < pieces; piece++) {
-        MDB_val key = {sizeof(bytes), bytes};
+    for (size_t piece = 0; piece * SR_RECORD_CHUNK_BYTES < size; piece++) {
         MDB_val data;
-        sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)piece);
-        int status = mdb_cursor_get(slice->log, &key, &data, MDB_SET_KEY);
-        if (status == MDB_NOTFOUND) {
-            return damaged(version->mod_revision, "a piece of its record is missing", err);
+        if (sr_record_find_piece(slice->log, version, piece, &data, err) != SR_OK) {
+            return sr_err_prefix(err, "compaction");
         }
-        if (status == 0) {
-            status = mdb_cursor_del(slice->log, 0);
-        }
+        size = piece == 0 ? sr_record_bytes(&data, encrypted_name_size, version) : size;
+        int status = mdb_cursor_del(slice->log, 0);
         if (status != 0) {
             return sr_lmdb_failed(status, "compaction: remove record", err);
         }

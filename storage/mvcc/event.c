@@ -28,6 +28,8 @@ static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data
         if (memcmp(key.mv_data, expected, sizeof(expected)) != 0 || piece == UINT16_MAX) {
             return odd_event(version->mod_revision, err);
         }
+        sr_read_ahead(&reader->decryptor->log_ahead, key.mv_data,
+                      reader->decryptor->lmdb->page_bytes);
         sr_buf_append(&reader->record, data.mv_data, data.mv_size);
         status = mdb_cursor_get(reader->cursor, &key, &data, MDB_NEXT);
         if (status != 0 || key.mv_size != sizeof(expected) ||
@@ -38,16 +40,16 @@ static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data
     return status == 0 || status == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(status, "read log", err);
 }
 
-static int read_name(const struct sr_event_reader *reader, struct sr_event *ret, struct sr_err *err)
+static int read_name(struct sr_event_reader *reader, struct sr_event *ret, struct sr_err *err)
 {
-    struct sr_reader fields = sr_reader_of(reader->record.data, reader->record.size);
+    MDB_val stored = {reader->record.size, reader->record.data};
+    int status = sr_record_split(&stored, ret->version.mod_revision, &reader->parts, err);
 
-    ret->encrypted_name_size = sr_read_u16(&fields);
-    if (ret->encrypted_name_size > sizeof(ret->encrypted_name)) {
-        return odd_event(ret->version.mod_revision, err);
+    if (status == SR_OK) {
+        ret->encrypted_name_size = reader->parts.encrypted_name.size;
+        memcpy(ret->encrypted_name, reader->parts.encrypted_name.data, ret->encrypted_name_size);
     }
-    sr_read_copy(&fields, ret->encrypted_name, ret->encrypted_name_size);
-    return fields.failed ? odd_event(ret->version.mod_revision, err) : SR_OK;
+    return status;
 }
 
 int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub,
@@ -73,34 +75,9 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
 
 int sr_event_open(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err)
 {
-    struct sr_bytes name = {event->encrypted_name, event->encrypted_name_size};
-    int64_t revision = event->version.mod_revision;
-    uint32_t sub = event->version.sub;
-    uint8_t aad[SR_AAD_BYTES];
-    struct sr_bytes sealed = {reader->record.data + 2 + name.size,
-                              reader->record.size - 2 - name.size};
-    size_t aad_size = sr_record_aad(aad, name, revision, sub);
-    size_t plain_size;
-    int status;
-
-    if (sealed.size < SR_HEADER_BYTES + SR_SEALED_OVERHEAD_BYTES) {
-        return odd_event(revision, err);
-    }
-    plain_size = sealed.size - SR_SEALED_OVERHEAD_BYTES;
     sr_buf_clear(&reader->plain);
-    status = sr_sealed_value_open(reader->decryptor, mdb_cursor_txn(reader->cursor),
-                                  SR_DOMAIN_RECORD, (struct sr_bytes){aad, aad_size}, sealed,
-                                  sr_buf_extend(&reader->plain, plain_size), err);
-    if (status != SR_OK) {
-        return sr_err_prefix(err, "record of revision %lld", (long long)revision);
-    }
-    status = sr_header_unpack(reader->plain.data + plain_size - SR_HEADER_BYTES, revision,
-                              &event->version, err);
-    if (status == SR_OK &&
-        (event->version.sub != sub || event->version.value_size != plain_size - SR_HEADER_BYTES)) {
-        return odd_event(revision, err);
-    }
-    return status;
+    return sr_record_open(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->parts,
+                          &event->version, &reader->plain, err);
 }
 
 int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub,

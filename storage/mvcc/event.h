@@ -16,9 +16,10 @@ struct sr_event {
 /* The caller sets decryptor and cursor, which are borrowed. Everything else starts as zero. */
 struct sr_event_reader {
     struct sr_decryptor *decryptor;
-    MDB_cursor *cursor;   /* on the log table */
-    struct sr_buf record; /* of the last event */
-    struct sr_buf plain;  /* its value and header */
+    MDB_cursor *cursor;     /* on the log table */
+    struct sr_buf record;   /* of the last event */
+    struct sr_record parts; /* of that */
+    struct sr_buf plain;    /* its value */
 };
 
 /* Read the first event at or after (@revision, @sub). It is decrypted and checked: its header must

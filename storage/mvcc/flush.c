@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "storage/mvcc/lease_table.h"
+#include "storage/mvcc/lmdb_format.h"
 #include "storage/mvcc/record.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -54,25 +55,12 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
                       const struct sr_memtable_entry *entry, struct sr_buf *plain,
                       struct sr_err *err)
 {
-    struct sr_lmdb *lmdb = &flush->store->lmdb;
     const struct sr_version *version = &entry->version;
-    uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX];
-    uint8_t aad[SR_AAD_BYTES];
-    size_t encrypted_name_size =
-        sr_key_encode(lmdb->codec, entry->key, entry->key_size, encrypted_name);
-    size_t aad_size = sr_record_aad(aad, (struct sr_bytes){encrypted_name, encrypted_name_size},
-                                    version->mod_revision, version->sub);
-    int status;
 
     sr_buf_clear(plain);
     sr_buf_append(plain, entry->value, version->value_size);
-    sr_header_pack(sr_buf_extend(plain, SR_HEADER_BYTES), version);
-    sr_buf_clear(&flush->scratch);
-    sr_buf_append_u16(&flush->scratch, (uint16_t)encrypted_name_size);
-    sr_buf_append(&flush->scratch, encrypted_name, encrypted_name_size);
-    status =
-        sr_sealed_value_make(lmdb, flush->txn, SR_DOMAIN_RECORD, (struct sr_bytes){aad, aad_size},
-                             (struct sr_bytes){plain->data, plain->size}, &flush->scratch, err);
+    int status = sr_record_seal(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
+                                plain, &flush->scratch, err);
     if (status != SR_OK) {
         return status;
     }
@@ -100,13 +88,19 @@ static int put_log(struct flush *flush, struct sr_err *err)
     return status;
 }
 
+static int choose_form(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
+{
+    lmdb->is_short = atomic_load(&lmdb->may_shorten);
+    return lmdb->is_short ? sr_lmdb_format_add(lmdb, txn, SR_STORE_SHORT, err) : SR_OK;
+}
+
 static int fill(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
     uint8_t packed[SR_STATE_BYTES];
-    int status = SR_OK;
+    int status = choose_form(&store->lmdb, flush->txn, err);
 
-    if (flush->memtable != NULL) {
+    if (status == SR_OK && flush->memtable != NULL) {
         flush->state = flush->memtable->state;
         status = put_log(flush, err);
         if (status == SR_OK) {
@@ -290,7 +284,7 @@ static int flush_some(struct sr_store *store, bool *ret_again, struct sr_err *er
     pthread_mutex_unlock(&store->mutex);
     *ret_again = flush.memtable != NULL && sr_index_buffer_is_full(store);
     limit = sr_pin_limit(store, store->compaction.target);
-    if (flush.memtable == NULL &&
+    if (flush.memtable == NULL && !sr_index_buffer_is_behind(store) &&
         (!sr_compaction_has_work(&store->compaction, limit) || sr_pin_is_any(store))) {
         atomic_store(&store->compaction_pending, false);
         return SR_OK;
@@ -343,6 +337,7 @@ static void refresh_sizes(struct sr_store *store)
     MDB_txn *txn;
     MDB_envinfo info;
     MDB_stat stat;
+    MDB_val format;
 
     if (mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn) != 0) {
         return;
@@ -363,9 +358,11 @@ static void refresh_sizes(struct sr_store *store)
                      (int64_t)(stat.ms_entries + sr_index_buffer_count(&store->index_buffer)));
     }
     sr_gauge_set(&store->metrics.in_use_bytes, (int64_t)in_use);
-    if (mdb_env_info(lmdb->env, &info) == 0) {
-        sr_gauge_set(&store->metrics.database_bytes,
-                     (int64_t)((info.me_last_pgno + 1) * stat.ms_psize));
+    if (mdb_env_info(lmdb->env, &info) == 0 &&
+        sr_meta_get(lmdb, txn, "format", &format, NULL) == SR_OK) {
+        uint64_t bytes = (info.me_last_pgno + 1) * lmdb->page_bytes;
+        sr_gauge_set(&store->metrics.database_bytes, (int64_t)bytes);
+        sr_read_around(format.mv_data, lmdb->page_bytes, info.me_mapsize, bytes);
     }
     mdb_txn_abort(txn);
 }

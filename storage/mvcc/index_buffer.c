@@ -75,6 +75,7 @@ int sr_index_buffer_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     store->index_buffer.filling = sr_memtable_new(store->hash_key);
     store->index_buffer.rebuilt = store->durable.revision;
     status = gather_events(store, &reader, err);
+    sr_memtable_order(store->index_buffer.filling);
     mdb_cursor_close(reader.cursor);
     sr_event_reader_close(&reader);
     return status;
@@ -100,6 +101,14 @@ static bool at_bound(const struct sr_store *store)
 bool sr_index_buffer_is_full(const struct sr_store *store)
 {
     return store->index_buffer.flushing != NULL && at_bound(store);
+}
+
+bool sr_index_buffer_is_behind(const struct sr_store *store)
+{
+    const struct sr_index_buffer *index_buffer = &store->index_buffer;
+
+    return index_buffer->flushing != NULL && store->idx_leaves > SLICE_LEAVES &&
+           index_buffer->flushed < entries_of(index_buffer->filling) / 2 * 3;
 }
 
 void sr_index_buffer_fill(struct sr_store *store, const struct sr_memtable *memtable)
@@ -128,25 +137,18 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
                       const struct sr_memtable_entry *entry, struct sr_err *err)
 {
     struct sr_lmdb *lmdb = &store->lmdb;
-    uint8_t aad[SR_AAD_BYTES];
-    uint8_t header[SR_HEADER_BYTES];
     int64_t revision = entry->version.mod_revision;
     struct sr_idx_key idx_key;
     MDB_val key;
     MDB_val data;
-    size_t size;
     int status;
 
     idx_key.encrypted_name_size =
         sr_key_encode(lmdb->codec, entry->key, entry->key_size, idx_key.bytes);
     sr_idx_key_set_revision(&idx_key, revision);
-    size =
-        sr_header_aad(aad, (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size}, revision);
-    sr_header_pack(header, &entry->version);
-    sr_buf_clear(scratch);
-    status = sr_sealed_value_make(lmdb, mdb_cursor_txn(cursor), SR_DOMAIN_HEADER,
-                                  (struct sr_bytes){aad, size},
-                                  (struct sr_bytes){header, sizeof(header)}, scratch, err);
+    status = sr_header_seal(lmdb, mdb_cursor_txn(cursor),
+                            (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
+                            &entry->version, scratch, err);
     if (status != SR_OK) {
         return status;
     }

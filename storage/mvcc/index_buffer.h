@@ -40,6 +40,9 @@ void sr_index_buffer_close(struct sr_index_buffer *index_buffer);
 
 /* Whether the next memtable must wait until `flushing` is written. */
 bool sr_index_buffer_is_full(const struct sr_store *store);
+/* Whether one slice with each memtable is too little, as in a large index. Then slices are written
+ * between them, so that `flushing` is gone before `filling` is full. */
+bool sr_index_buffer_is_behind(const struct sr_store *store);
 /* Write a slice of `flushing` to the index. @after is a copy of store->index_buffer that is
  * advanced; the store's own follows when the transaction is committed (sr_index_buffer_turn). */
 int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_buffer *after,

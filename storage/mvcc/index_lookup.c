@@ -17,28 +17,42 @@ static int compare_keys(const struct sr_view *view, const MDB_val *a, const MDB_
     return sr_key_compare(view->store->lmdb.codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
 }
 
-static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *sealed)
+bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key)
 {
-    struct sr_version version;
+    size_t page_bytes = view->store->lmdb.page_bytes;
+    uintptr_t page = (uintptr_t)key->mv_data / page_bytes;
+
+    if (page != view->whole_page && !sr_pages_leaf_is_whole(key->mv_data, page_bytes)) {
+        return false;
+    }
+    view->whole_page = page;
+    sr_read_ahead(&view->idx_ahead, key->mv_data, page_bytes);
+    return true;
+}
+
+static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *sealed,
+                       struct sr_version *ret_version)
+{
     struct sr_bytes encrypted_name;
     int64_t revision = 0;
     int status = SR_OK;
 
-    if (!sr_pages_leaf_is_whole(key->mv_data, view->store->lmdb.page_bytes)) {
+    if (!sr_index_page_is_whole(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
     status = sr_idx_key_parse(key, &encrypted_name, &revision, &view->err);
     if (status == SR_OK) {
         status = sr_header_open(&view->decryptor, view->txn, encrypted_name, revision, sealed,
-                                &version, &view->err);
+                                ret_version, &view->err);
     }
     return status;
 }
 
 int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *wanted,
-                         MDB_val *ret_sealed, int *ret_status)
+                         MDB_val *ret_sealed, struct sr_version *ret_version, int *ret_status)
 {
     const MDB_val sought = *wanted;
+    struct sr_version neighbour;
     MDB_val before;
     MDB_val sealed;
     int status = SR_OK;
@@ -49,16 +63,18 @@ int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *want
         return code;
     }
     if (code == 0) {
-        status = compare_keys(view, &sought, wanted) > 0 ? misplaced(view)
-                                                         : check_entry(view, wanted, ret_sealed);
+        status = compare_keys(view, &sought, wanted) > 0
+                     ? misplaced(view)
+                     : check_entry(view, wanted, ret_sealed, ret_version);
     }
     int there = mdb_cursor_get(cursor, &before, &sealed, code == 0 ? MDB_PREV : MDB_LAST);
     if (there != 0 && there != MDB_NOTFOUND) {
         return there;
     }
     if (status == SR_OK && there == 0) {
-        status = compare_keys(view, &before, &sought) >= 0 ? misplaced(view)
-                                                           : check_entry(view, &before, &sealed);
+        status = compare_keys(view, &before, &sought) >= 0
+                     ? misplaced(view)
+                     : check_entry(view, &before, &sealed, &neighbour);
     }
     *ret_status = status;
     if (status != SR_OK || code != 0) {

@@ -21,10 +21,13 @@
 #include "storage/mvcc/lmdb_format.h"
 #include "storage/mvcc/pages.h"
 
-#define TABLES_MAX     8
-#define MAP_BYTES      ((size_t)1 << 40)
-#define MAP_BYTES_ASAN ((size_t)1 << 34)
-#define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, some spare */
+#define TABLES_MAX       8
+#define MAP_BYTES        ((size_t)1 << 40)
+#define MAP_BYTES_ASAN   ((size_t)1 << 34)
+#define READERS_MAX      (SR_VIEWS_MAX + 10) /* the others: writer view, opening, some spare */
+
+#define PREFETCH_BYTES   4096
+#define CACHE_LINE_BYTES 64
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define MAP_BYTES_DEFAULT MAP_BYTES_ASAN
@@ -39,8 +42,25 @@ void sr_lmdb_enter(const struct sr_lmdb *lmdb)
     thread_codec = lmdb->codec;
 }
 
+/* A binary search in a page would wait for memory at each step. LMDB tells nobody that it enters a
+ * page, but the comparator sees it. */
+static void prefetch_page(const uint8_t *inside)
+{
+    static _Thread_local const uint8_t *last;
+    const uint8_t *page = inside - (uintptr_t)inside % PREFETCH_BYTES;
+
+    if (page != last) {
+        last = page;
+#pragma GCC unroll 8
+        for (size_t at = 0; at < PREFETCH_BYTES; at += CACHE_LINE_BYTES) {
+            __builtin_prefetch(page + at);
+        }
+    }
+}
+
 static int idx_compare(const MDB_val *a, const MDB_val *b)
 {
+    prefetch_page(b->mv_data);
     sr_check(thread_codec != NULL); /* sr_lmdb_enter was not called */
     return sr_key_compare(thread_codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
 }

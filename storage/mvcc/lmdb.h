@@ -14,6 +14,8 @@
  *
  * A sealed value is: epoch u32, counter u64, ciphertext, tag. Its key is derived from the DEK and
  * the salt of its epoch. The salt is committed together with the first value sealed under it.
+ * In the domains of the short form, the epoch has 3 bytes, with SR_SHORT_BIT in the first, and the
+ * counter has 4.
  *
  * LMDB gives its comparators no context, and one process may have several stores. So before a
  * thread calls LMDB, it must say for which environment: sr_lmdb_enter.
@@ -27,12 +29,15 @@
 #include "base/buf.h"
 #include "storage/keys/name_cipher.h"
 #include "storage/keys/seal.h"
+#include "storage/mvcc/read_ahead.h"
 #include "storage/mvcc/store.h"
 
 #define SR_STORE_FORMAT          1
 
 #define SR_SEALED_PREFIX_BYTES   12
 #define SR_SEALED_OVERHEAD_BYTES (SR_SEALED_PREFIX_BYTES + SR_SEAL_TAG_BYTES)
+#define SR_SHORT_OVERHEAD_BYTES  (7 + SR_SEAL_TAG_BYTES)
+#define SR_SHORT_BIT             0x80u
 
 /* The epoch under which this process seals. Only for the flush thread. */
 struct sr_session {
@@ -54,7 +59,9 @@ struct sr_lmdb {
     MDB_dbi request;
     MDB_dbi lease; /* this and the next only if has_leases */
     MDB_dbi attached;
-    atomic_bool has_leases; /* their tables are there, committed */
+    atomic_bool has_leases;  /* their tables are there, committed */
+    atomic_bool may_shorten; /* no version that cannot read the short form will come back */
+    bool is_short;           /* flush thread: this transaction writes that form */
     const struct sr_keyring *keyring;
     struct sr_keycodec *codec;
     struct sr_session session;
@@ -109,12 +116,13 @@ struct sr_decryptor {
         struct sr_sealer *sealer; /* NULL: empty */
         uint32_t epoch;
     } slots[SR_DECRYPTOR_SLOTS];
+    struct sr_read_ahead log_ahead; /* follows the records that it opens */
 };
 
 void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmdb);
 void sr_decryptor_close(struct sr_decryptor *decryptor);
 
-/* Decrypt @sealed to @out, which takes sealed.size - SR_SEALED_OVERHEAD_BYTES bytes. SR_CORRUPT
+/* Decrypt @sealed to @out, which takes sealed.size less the overhead of @domain. SR_CORRUPT
  * when it is no sealed value or is not authentic. */
 int sr_sealed_value_open(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
                          struct sr_bytes aad, struct sr_bytes sealed, uint8_t *out,

@@ -11,7 +11,7 @@
 #define FORMAT_DEK_AT      32
 #define CHECK_AAD_PREFIX   "check"
 
-#define FEATURES_KNOWN     SR_STORE_LEASES
+#define FEATURES_KNOWN     (SR_STORE_LEASES | SR_STORE_SHORT)
 
 static const uint8_t magic[4] = {'S', 'R', 'D', 'B'};
 
@@ -71,6 +71,9 @@ int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, str
         return sr_err_set(err, SR_CORRUPT, "meta: format has %zu bytes", value.mv_size);
     }
     memcpy(format, value.mv_data, sizeof(format));
+    if ((sr_get_u32(format + FORMAT_FEATURES_AT) & feature) != 0) {
+        return SR_OK;
+    }
     sr_put_u32(format + FORMAT_FEATURES_AT, sr_get_u32(format + FORMAT_FEATURES_AT) | feature);
     return put_format(lmdb, txn, format, err);
 }

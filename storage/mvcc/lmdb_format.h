@@ -14,6 +14,8 @@
 /* An incompatible feature: there are leases. A version that does not know them would leave their
  * keys behind. */
 #define SR_STORE_LEASES 1u
+/* Another: there may be versions in the short form. */
+#define SR_STORE_SHORT 2u
 
 /* Write both to a new file. *@ret_dek_id is the data key that encrypts the names in it. */
 int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,

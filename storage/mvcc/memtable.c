@@ -17,14 +17,13 @@
 #include "storage/mvcc/memtable_impl.h"
 
 #define BUCKETS      ((size_t)262144)
-#define BUCKET_BYTES (BUCKETS * sizeof(struct key_slot *))
-/* How many versions of a key are tried one by one before the skiplist is searched. */
-#define WALK_MAX 8
-
-struct node {
-    struct sr_memtable_entry entry;
-    _Atomic(struct node *) next[];
-};
+#define BUCKET_BYTES (BUCKETS * sizeof(uint64_t))
+/* A bucket is the address of its first slot, and above that a bit for each of its keys, chosen by
+ * the hash. So the search for a key that is not there seldom reads a slot. */
+#define ADDRESS_BITS 48
+/* How many versions of a key are tried one by one before the skiplist is searched: all that may not
+ * be in it. */
+#define WALK_MAX STAGED_MAX
 
 /* A distinct key. */
 struct key_slot {
@@ -67,51 +66,22 @@ void sr_memtable_unref(struct sr_memtable *memtable)
     sr_free(memtable);
 }
 
-/* Compare a node with the place (key, revision): by key, then newest first. */
-static int node_compare(const struct node *node, struct sr_bytes key, int64_t revision)
+static uint64_t tag_of(uint64_t hash)
 {
-    int order = sr_bytes_compare(sr_memtable_key(&node->entry), key);
-
-    if (order != 0) {
-        return order;
-    }
-    if (node->entry.version.mod_revision == revision) {
-        return 0;
-    }
-    return node->entry.version.mod_revision > revision ? -1 : 1;
+    return UINT64_C(1) << (ADDRESS_BITS + (hash >> 60));
 }
 
-/* The first node at or after (key, revision). @ret_links, if not NULL, gets one pointer for each
- * level: the links to change when a node is inserted there. */
-static struct node *node_seek(struct sr_memtable_index *index, struct sr_bytes key,
-                              int64_t revision, _Atomic(struct node *) **ret_links)
+static struct key_slot *first_slot(uint64_t bucket)
 {
-    int level = atomic_load_explicit(&index->height, memory_order_relaxed) - 1;
-    _Atomic(struct node *) *links = index->head;
-    struct node *beyond = NULL; /* known to be at or after the place */
-
-    for (;;) {
-        struct node *next = atomic_load_explicit(&links[level], memory_order_acquire);
-        if (next != NULL && next != beyond && node_compare(next, key, revision) < 0) {
-            links = next->next;
-            continue;
-        }
-        beyond = next;
-        if (ret_links != NULL) {
-            ret_links[level] = &links[level];
-        }
-        if (level == 0) {
-            return next;
-        }
-        level--;
-    }
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+    return (struct key_slot *)(uintptr_t)(bucket % (UINT64_C(1) << ADDRESS_BITS));
 }
 
 static struct key_slot *slot_find(const struct sr_memtable_index *index, struct sr_bytes key,
                                   uint64_t hash)
 {
-    struct key_slot *slot =
-        atomic_load_explicit(&index->buckets[hash % BUCKETS], memory_order_acquire);
+    uint64_t bucket = atomic_load_explicit(&index->buckets[hash % BUCKETS], memory_order_acquire);
+    struct key_slot *slot = (bucket & tag_of(hash)) == 0 ? NULL : first_slot(bucket);
 
     for (; slot != NULL; slot = slot->next) {
         if (slot->hash != hash) {
@@ -138,9 +108,10 @@ static int random_height(struct sr_memtable_index *index)
     return height;
 }
 
-static struct node *node_new(struct sr_memtable_index *index, int height, struct sr_bytes key,
+static struct node *node_new(struct sr_memtable_index *index, struct sr_bytes key,
                              const uint8_t *shared_key, struct sr_bytes value)
 {
+    int height = random_height(index);
     size_t links = (size_t)height * sizeof(_Atomic(struct node *));
     size_t key_bytes = shared_key == NULL ? key.size : 0;
     struct node *node = sr_plain_alloc(&index->arena, sizeof(*node) + links + key_bytes);
@@ -156,51 +127,8 @@ static struct node *node_new(struct sr_memtable_index *index, int height, struct
     }
     node->entry.key = shared_key != NULL ? shared_key : bytes;
     node->entry.key_size = (uint32_t)key.size;
+    node->entry.height = height;
     return node;
-}
-
-/* As node_seek, but faster for places in ascending order: the search starts at @finger, the links
- * of the last place. */
-static void finger_seek(const struct sr_memtable_index *index, struct sr_bytes key,
-                        int64_t revision, _Atomic(struct node *) *finger[HEIGHT_MAX])
-{
-    int height = atomic_load_explicit(&index->height, memory_order_relaxed);
-    _Atomic(struct node *) *links = NULL;
-    int level = 0;
-
-    for (; level + 1 < height; level++) {
-        struct node *next = atomic_load_explicit(finger[level + 1], memory_order_relaxed);
-        if (next == NULL || node_compare(next, key, revision) >= 0) {
-            break;
-        }
-    }
-    for (; level >= 0; level--) {
-        if (links != NULL) {
-            finger[level] = &links[level];
-        }
-        for (;;) {
-            struct node *next = atomic_load_explicit(finger[level], memory_order_relaxed);
-            if (next == NULL || node_compare(next, key, revision) >= 0) {
-                break;
-            }
-            links = next->next;
-            finger[level] = &links[level];
-        }
-    }
-}
-
-/* Insert @node at @links. */
-static void node_link(struct sr_memtable_index *index, struct node *node, int height,
-                      _Atomic(struct node *) *links[HEIGHT_MAX])
-{
-    for (int level = 0; level < height; level++) {
-        struct node *next = atomic_load_explicit(links[level], memory_order_relaxed);
-        atomic_store_explicit(&node->next[level], next, memory_order_relaxed);
-        atomic_store_explicit(links[level], node, memory_order_release);
-    }
-    if (height > atomic_load_explicit(&index->height, memory_order_relaxed)) {
-        atomic_store_explicit(&index->height, height, memory_order_release);
-    }
 }
 
 /* Add @node to the hash table. */
@@ -214,11 +142,14 @@ static void slot_publish(struct sr_memtable_index *index, struct key_slot *slot,
         }
         return;
     }
+    uint64_t bucket = atomic_load_explicit(&index->buckets[hash % BUCKETS], memory_order_relaxed);
     slot = sr_plain_alloc(&index->arena, sizeof(*slot));
+    sr_check(first_slot((uintptr_t)slot) == slot); /* Linux maps higher only on request */
     slot->hash = hash;
-    slot->next = atomic_load_explicit(&index->buckets[hash % BUCKETS], memory_order_relaxed);
+    slot->next = first_slot(bucket);
     atomic_store_explicit(&slot->newest, node, memory_order_relaxed);
-    atomic_store_explicit(&index->buckets[hash % BUCKETS], slot, memory_order_release);
+    bucket = (bucket >> ADDRESS_BITS << ADDRESS_BITS) | tag_of(hash) | (uintptr_t)slot;
+    atomic_store_explicit(&index->buckets[hash % BUCKETS], bucket, memory_order_release);
 }
 
 static void count(struct sr_memtable *memtable, size_t entries)
@@ -236,27 +167,24 @@ static void add_entry(struct sr_memtable *memtable, struct sr_bytes key, struct 
                       const struct sr_version *version)
 {
     struct sr_memtable_index *index = memtable->index;
-    _Atomic(struct node *) *links[HEIGHT_MAX];
     uint64_t hash = sr_siphash(index->hash_key, key);
     struct key_slot *slot = slot_find(index, key, hash);
-    const struct node *newest =
+    struct node *newest =
         slot == NULL ? NULL : atomic_load_explicit(&slot->newest, memory_order_relaxed);
-    int height = random_height(index);
     struct node *node;
 
     /* A revision changes a key only once. The index in LMDB depends on that. */
     sr_check(newest == NULL || newest->entry.version.mod_revision < version->mod_revision);
-    node = node_new(index, height, key, newest == NULL ? NULL : newest->entry.key, value);
+    node = node_new(index, key, newest == NULL ? NULL : newest->entry.key, value);
     node->entry.version = *version;
-
-    for (int level = 0; level < HEIGHT_MAX; level++) {
-        links[level] = &index->head[level];
-    }
-    (void)node_seek(index, key, version->mod_revision, links);
-    node_link(index, node, height, links);
+    atomic_store_explicit(&node->next[0], newest, memory_order_relaxed);
     slot_publish(index, slot, hash, node);
     sr_memtable_log_append(index, &node->entry);
     count(memtable, 1);
+    index->staged[index->staged_count++] = node;
+    if (index->staged_count == STAGED_MAX) {
+        sr_memtable_order(memtable);
+    }
 }
 
 void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct sr_bytes value,
@@ -282,42 +210,35 @@ void sr_memtable_add_header(struct sr_memtable *memtable, struct sr_bytes key,
 
 void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memtable *from)
 {
-    sr_check(memtable != from);
+    sr_check(memtable != from && memtable->index->staged_count + from->index->staged_count == 0);
     struct sr_memtable_index *index = memtable->index;
-    _Atomic(struct node *) *finger[HEIGHT_MAX];
+    struct place finger;
     const struct node *next = atomic_load_explicit(&from->index->head[0], memory_order_acquire);
     size_t entries = 0;
 
-    for (int level = 0; level < HEIGHT_MAX; level++) {
-        finger[level] = &index->head[level];
-    }
+    sr_skiplist_begin(index, &finger);
     for (; next != NULL; next = atomic_load_explicit(&next->next[0], memory_order_acquire)) {
         struct sr_bytes key = sr_memtable_key(&next->entry);
+        sr_node_prefetch(atomic_load_explicit(&next->next[0], memory_order_relaxed));
         uint64_t hash = sr_siphash(index->hash_key, key);
         struct key_slot *slot = slot_find(index, key, hash);
-        int height = random_height(index);
         struct node *node = node_new(
-            index, height, key,
+            index, key,
             slot == NULL ? NULL
                          : atomic_load_explicit(&slot->newest, memory_order_relaxed)->entry.key,
             (struct sr_bytes){0});
         node->entry.version = next->entry.version;
-        finger_seek(index, key, node->entry.version.mod_revision, finger);
-        node_link(index, node, height, finger);
-        for (int level = 0; level < height; level++) {
-            finger[level] = &node->next[level];
-        }
+        sr_skiplist_insert_after(index, node, &finger);
         slot_publish(index, slot, hash, node);
         entries++;
     }
     count(memtable, entries);
 }
 
-const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtable,
-                                                struct sr_bytes key, int64_t revision)
+static const struct sr_memtable_entry *
+get_hashed(struct sr_memtable_index *index, struct sr_bytes key, uint64_t hash, int64_t revision)
 {
-    struct sr_memtable_index *index = memtable->index;
-    const struct key_slot *slot = slot_find(index, key, sr_siphash(index->hash_key, key));
+    const struct key_slot *slot = slot_find(index, key, hash);
     const struct node *node;
 
     if (slot == NULL) {
@@ -334,25 +255,44 @@ const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtab
         }
         node = next;
     }
-    node = node_seek(index, key, revision, NULL);
+    node = sr_skiplist_seek(index, key, revision);
     if (node == NULL || !sr_bytes_equal(sr_memtable_key(&node->entry), key)) {
         return NULL;
     }
     return &node->entry;
 }
 
-const struct sr_memtable_entry *sr_memtable_seek(const struct sr_memtable *memtable,
-                                                 struct sr_bytes key, bool above)
+const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtable,
+                                                struct sr_bytes key, int64_t revision)
 {
-    const struct node *node = node_seek(memtable->index, key, above ? INT64_MIN : INT64_MAX, NULL);
-
-    return node == NULL ? NULL : &node->entry;
+    return get_hashed(memtable->index, key, sr_siphash(memtable->index->hash_key, key), revision);
 }
 
-const struct sr_memtable_entry *sr_memtable_next(const struct sr_memtable_entry *entry)
+/* Where little is written, tables are empty, and their buckets not in the cache. */
+static bool has_entries(const struct sr_memtable *memtable)
 {
-    const struct node *node = (const struct node *)(const void *)entry;
-    const struct node *next = atomic_load_explicit(&node->next[0], memory_order_acquire);
+    return memtable != NULL && atomic_load(&memtable->entries) > 0;
+}
 
-    return next == NULL ? NULL : &next->entry;
+const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tables, size_t count,
+                                                 struct sr_bytes key, int64_t revision)
+{
+    const struct sr_memtable_entry *entry = NULL;
+    size_t first = 0;
+
+    while (first < count && !has_entries(tables[first])) {
+        first++;
+    }
+    uint64_t hash = first < count ? sr_siphash(tables[first]->index->hash_key, key) : 0;
+    for (size_t i = first + 1; i < count; i++) {
+        if (has_entries(tables[i])) {
+            __builtin_prefetch(&tables[i]->index->buckets[hash % BUCKETS]);
+        }
+    }
+    for (size_t i = first; entry == NULL && i < count; i++) {
+        if (has_entries(tables[i])) {
+            entry = get_hashed(tables[i]->index, key, hash, revision);
+        }
+    }
+    return entry;
 }

@@ -65,13 +65,15 @@ struct sr_memtable {
 
 /* One version. Once readers can reach it, only log_next changes, and only once. */
 struct sr_memtable_entry {
-    struct sr_version version;
-    const uint8_t *key;
     const uint8_t *value;
-    uint32_t key_size;
     _Atomic(struct sr_memtable_entry *) log_next; /* see sr_memtable_log_next */
     struct sr_memtable_entry *lease_next; /* an older one of the same lease: memtable_leases.h */
     int64_t lease_before; /* that this version took its key from; 0: none; flush thread only */
+    struct sr_version version;
+    /* Last, since searches read these, and then the links behind them. */
+    const uint8_t *key;
+    uint32_t key_size;
+    int height; /* in the skiplist */
 };
 
 /* @hash_key seeds the hash of the keys, so that nobody can choose keys that collide. */
@@ -80,9 +82,11 @@ void sr_memtable_ref(struct sr_memtable *memtable);
 void sr_memtable_unref(struct sr_memtable *memtable); /* any thread; NULL is fine */
 
 /* Add a version. Only one thread may write, and versions come in ascending order of (mod_revision,
- * sub). */
+ * sub). Seeks find it only after sr_memtable_order. */
 void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct sr_bytes value,
                      const struct sr_version *version);
+/* The writer: give all that was added its place in the order of keys. */
+void sr_memtable_order(struct sr_memtable *memtable);
 /* The version that was added last took its key from @lease. */
 void sr_memtable_detach(struct sr_memtable *memtable, int64_t lease);
 /* As sr_memtable_add, but without the value. Do not call sr_memtable_value for this entry. */
@@ -95,6 +99,10 @@ void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memta
 /* The newest entry of @key at or below @revision, tombstones included; NULL if none. */
 const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtable,
                                                 struct sr_bytes key, int64_t revision);
+/* The same in the first of @count tables that has one. They have the same hash key; NULL is fine.
+ */
+const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tables, size_t count,
+                                                 struct sr_bytes key, int64_t revision);
 /* The first entry, in table order, whose key is at or after @key. With @above, the key must be
  * greater. */
 const struct sr_memtable_entry *sr_memtable_seek(const struct sr_memtable *memtable,

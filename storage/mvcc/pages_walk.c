@@ -61,8 +61,8 @@ static bool has_sane_header(size_t page_size, const uint8_t *page)
 
 /* Read node @i of @page; false when it is not within the page. @ret_size is its size in the
  * page. */
-static bool node_of(size_t page_size, const uint8_t *page, size_t i, struct node *ret,
-                    size_t *ret_size)
+static inline bool node_of(size_t page_size, const uint8_t *page, size_t i, struct node *ret,
+                           size_t *ret_size)
 {
     size_t at = sr_page_u16(page + PAGE_HEADER + 2 * i);
     bool leaf = sr_page_u16(page + 10) == PAGE_LEAF;

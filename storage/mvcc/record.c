@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 
-#define TOMBSTONE_BIT UINT32_C(0x80000000)
+#define AAD_BYTES (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
 
 int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, int64_t *ret_revision,
                      struct sr_err *err)
@@ -29,161 +29,219 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
     return SR_OK;
 }
 
-void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version)
+/* ---- Both tables ---- */
+
+static bool is_short(const MDB_val *stored)
 {
-    sr_check((version->value_size & TOMBSTONE_BIT) == 0);
-    sr_put_u64(out, (uint64_t)version->create_revision);
-    sr_put_u64(out + 8, (uint64_t)version->version);
-    sr_put_u64(out + 16, (uint64_t)version->lease);
-    sr_put_u32(out + 24, version->sub);
-    sr_put_u32(out + 28, version->value_size | (version->tombstone ? TOMBSTONE_BIT : 0));
+    return stored->mv_size > 0 && (*(const uint8_t *)stored->mv_data & SR_SHORT_BIT) != 0;
 }
 
-int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
-                     struct sr_version *ret_version, struct sr_err *err)
+static size_t overhead_of(bool shortened)
 {
-    uint32_t size = sr_get_u32(in + 28);
-    struct sr_version version = {
-        .create_revision = (int64_t)sr_get_u64(in),
-        .mod_revision = revision,
-        .version = (int64_t)sr_get_u64(in + 8),
-        .lease = (int64_t)sr_get_u64(in + 16),
-        .sub = sr_get_u32(in + 24),
-        .value_size = size & ~TOMBSTONE_BIT,
-        .tombstone = (size & TOMBSTONE_BIT) != 0,
-    };
-
-    if (version.create_revision < 0 || version.create_revision > revision || version.version < 0) {
-        return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible header", (long long)revision);
-    }
-    *ret_version = version;
-    return SR_OK;
+    return shortened ? SR_SHORT_OVERHEAD_BYTES : SR_SEALED_OVERHEAD_BYTES;
 }
 
-size_t sr_header_aad(uint8_t out[SR_AAD_BYTES], struct sr_bytes encrypted_name, int64_t revision)
+/* What a value of @table, 'i' or 'l', is bound to: name, revision, and in the log the sub. */
+static struct sr_bytes aad_of(uint8_t out[AAD_BYTES], uint8_t table, struct sr_bytes encrypted_name,
+                              const struct sr_version *version)
 {
     sr_check(encrypted_name.size <= (size_t)SR_ENCRYPTED_NAME_BYTES_MAX);
-    out[0] = 'i';
+    out[0] = table;
     memcpy(out + 1, encrypted_name.data, encrypted_name.size);
-    sr_put_u64(out + 1 + encrypted_name.size, (uint64_t)revision);
-    return 1 + encrypted_name.size + 8;
+    sr_put_u64(out + 1 + encrypted_name.size, (uint64_t)version->mod_revision);
+    sr_put_u32(out + 1 + encrypted_name.size + 8, version->sub);
+    return (struct sr_bytes){out, 1 + encrypted_name.size + (table == 'l' ? 12 : 8)};
 }
 
-size_t sr_record_aad(uint8_t out[SR_AAD_BYTES], struct sr_bytes encrypted_name, int64_t revision,
-                     uint32_t sub)
+/* ---- The index ---- */
+
+int sr_header_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
+                   const struct sr_version *version, struct sr_buf *out, struct sr_err *err)
 {
-    sr_check(encrypted_name.size <= (size_t)SR_ENCRYPTED_NAME_BYTES_MAX);
-    out[0] = 'l';
-    memcpy(out + 1, encrypted_name.data, encrypted_name.size);
-    sr_put_u64(out + 1 + encrypted_name.size, (uint64_t)revision);
-    sr_put_u32(out + 1 + encrypted_name.size + 8, sub);
-    return 1 + encrypted_name.size + 12;
+    uint8_t aad[AAD_BYTES];
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    struct sr_bytes plain = {header, sr_header_pack_index(header, lmdb->is_short, version)};
+    uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER;
+
+    sr_buf_clear(out);
+    return sr_sealed_value_make(lmdb, txn, domain, aad_of(aad, 'i', encrypted_name, version), plain,
+                                out, err);
 }
 
 int sr_header_open(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
                    int64_t revision, const MDB_val *sealed, struct sr_version *ret_version,
                    struct sr_err *err)
 {
-    uint8_t aad[SR_AAD_BYTES];
-    uint8_t header[SR_HEADER_BYTES];
-    size_t aad_size;
-    int status;
+    uint8_t aad[AAD_BYTES];
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    bool shortened = is_short(sealed);
+    struct sr_bytes plain = {header, sealed->mv_size - overhead_of(shortened)};
 
-    if (sealed->mv_size != SR_HEADER_SEALED_BYTES) {
+    if (plain.size > sizeof(header)) { /* or less than nothing */
         return sr_err_set(err, SR_CORRUPT, "revision %lld: header of %zu bytes",
                           (long long)revision, sealed->mv_size);
     }
-    aad_size = sr_header_aad(aad, encrypted_name, revision);
-    status =
-        sr_sealed_value_open(decryptor, txn, SR_DOMAIN_HEADER, (struct sr_bytes){aad, aad_size},
+    *ret_version = (struct sr_version){.mod_revision = revision};
+    int status =
+        sr_sealed_value_open(decryptor, txn, shortened ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER,
+                             aad_of(aad, 'i', encrypted_name, ret_version),
                              (struct sr_bytes){sealed->mv_data, sealed->mv_size}, header, err);
     if (status != SR_OK) {
         return sr_err_prefix(err, "header of revision %lld", (long long)revision);
     }
-    return sr_header_unpack(header, revision, ret_version, err);
+    return sr_header_unpack_index(plain, shortened, ret_version, err);
 }
 
-/* Join the pieces of a record of @size bytes. A single piece is used in place. */
-static int join_pieces(MDB_cursor *cursor, const struct sr_version *version, size_t size,
-                       struct sr_buf *scratch, struct sr_bytes *ret_record, struct sr_err *err)
+/* ---- The log ---- */
+
+int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
+                   const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
+                   struct sr_err *err)
+{
+    uint8_t aad[AAD_BYTES];
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    uint8_t bytes[SR_ENCRYPTED_NAME_BYTES_MAX];
+    struct sr_bytes name = {bytes, sr_key_encode(lmdb->codec, key.data, key.size, bytes)};
+    uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD;
+
+    sr_buf_append(value, header, sr_header_pack_record(header, lmdb->is_short, version));
+    sr_buf_clear(out);
+    if (lmdb->is_short) {
+        sr_buf_append_u8(out, (uint8_t)(SR_SHORT_BIT | name.size / SR_NAME_BLOCK_BYTES));
+    } else {
+        sr_buf_append_u16(out, (uint16_t)name.size);
+    }
+    sr_buf_append(out, name.data, name.size);
+    return sr_sealed_value_make(lmdb, txn, domain, aad_of(aad, 'l', name, version),
+                                (struct sr_bytes){value->data, value->size}, out, err);
+}
+
+int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
+                    struct sr_err *err)
+{
+    struct sr_reader reader = {.data = stored->mv_data, .size = stored->mv_size};
+    size_t name_size = is_short(stored)
+                           ? (size_t)(sr_read_u8(&reader) ^ SR_SHORT_BIT) * SR_NAME_BLOCK_BYTES
+                           : sr_read_u16(&reader);
+
+    ret->is_short = is_short(stored);
+    ret->encrypted_name = sr_read_bytes(&reader, name_size);
+    ret->sealed = sr_read_bytes(&reader, reader.size - reader.offset);
+    if (name_size > (size_t)SR_ENCRYPTED_NAME_BYTES_MAX ||
+        ret->sealed.size < overhead_of(ret->is_short)) {
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
+    }
+    return SR_OK;
+}
+
+int sr_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
+                   struct sr_version *version, struct sr_buf *value, struct sr_err *err)
+{
+    uint8_t aad[AAD_BYTES];
+    size_t before = value->size;
+    size_t size = record->sealed.size - overhead_of(record->is_short);
+    uint8_t *plain = sr_buf_extend(value, size);
+    int status = sr_sealed_value_open(
+        decryptor, txn, record->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD,
+        aad_of(aad, 'l', record->encrypted_name, version), record->sealed, plain, err);
+
+    value->size = before;
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "record of revision %lld", (long long)version->mod_revision);
+    }
+    status =
+        sr_header_unpack_record((struct sr_bytes){plain, size}, record->is_short, version, err);
+    value->size += status == SR_OK ? version->value_size : 0;
+    return status;
+}
+
+size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
+                       const struct sr_version *version)
+{
+    uint8_t header[SR_ANY_HEADER_BYTES];
+    bool shortened = is_short(first);
+
+    return (shortened ? 1 : 2) + encrypted_name_size + overhead_of(shortened) +
+           version->value_size + sr_header_pack_record(header, shortened, version);
+}
+
+int sr_record_find_piece(MDB_cursor *cursor, const struct sr_version *version, size_t piece,
+                         MDB_val *ret, struct sr_err *err)
 {
     uint8_t bytes[SR_LOG_KEY_BYTES];
-    size_t have = 0;
-    unsigned piece = 0;
+    MDB_val key = {sizeof(bytes), bytes};
+
+    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)piece);
+    int status = mdb_cursor_get(cursor, &key, ret, MDB_SET_KEY);
+    if (status == MDB_NOTFOUND) {
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: piece %zu of its record is missing",
+                          (long long)version->mod_revision, piece);
+    }
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "read log", err);
+}
+
+/* Join the pieces of a record. A single piece is used in place. */
+static int join_pieces(struct sr_decryptor *decryptor, MDB_cursor *cursor,
+                       size_t encrypted_name_size, const struct sr_version *version,
+                       struct sr_buf *scratch, MDB_val *ret, struct sr_err *err)
+{
+    size_t size = 0;
 
     sr_buf_clear(scratch);
-    while (have < size) {
-        size_t want = size - have < SR_RECORD_CHUNK_BYTES ? size - have : SR_RECORD_CHUNK_BYTES;
-        MDB_val key = {sizeof(bytes), bytes};
-        MDB_val data;
-        sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)piece);
-        int status = mdb_cursor_get(cursor, &key, &data, piece == 0 ? MDB_SET_KEY : MDB_NEXT);
-        if (status == MDB_NOTFOUND ||
-            (status == 0 &&
-             (key.mv_size != sizeof(bytes) || memcmp(key.mv_data, bytes, sizeof(bytes)) != 0))) {
-            return sr_err_set(err, SR_CORRUPT, "revision %lld: piece %u of its record is missing",
-                              (long long)version->mod_revision, piece);
+    for (size_t piece = 0; piece == 0 || scratch->size < size; piece++) {
+        int status = sr_record_find_piece(cursor, version, piece, ret, err);
+        if (status != SR_OK) {
+            return status;
         }
-        if (status != 0) {
-            return sr_lmdb_failed(status, "read log", err);
-        }
-        if (data.mv_size != want) {
+        sr_read_ahead(&decryptor->log_ahead, ret->mv_data, decryptor->lmdb->page_bytes);
+        size = piece == 0 ? sr_record_bytes(ret, encrypted_name_size, version) : size;
+        size_t left = size - scratch->size;
+        size_t want = left < SR_RECORD_CHUNK_BYTES ? left : SR_RECORD_CHUNK_BYTES;
+        if (ret->mv_size != want) {
             return sr_err_set(err, SR_CORRUPT,
-                              "revision %lld: piece %u of its record has %zu "
-                              "bytes, not %zu",
-                              (long long)version->mod_revision, piece, data.mv_size, want);
+                              "revision %lld: piece %zu of its record has %zu bytes, not %zu",
+                              (long long)version->mod_revision, piece, ret->mv_size, want);
         }
         if (want == size) {
-            *ret_record = (struct sr_bytes){data.mv_data, size};
             return SR_OK;
         }
-        sr_buf_append(scratch, data.mv_data, want);
-        have += want;
-        piece++;
+        sr_buf_append(scratch, ret->mv_data, want);
     }
-    *ret_record = (struct sr_bytes){scratch->data, size};
+    *ret = (MDB_val){size, scratch->data};
     return SR_OK;
+}
+
+static bool headers_agree(const struct sr_version *a, const struct sr_version *b)
+{
+    return a->create_revision == b->create_revision && a->version == b->version &&
+           a->lease == b->lease && a->value_size == b->value_size && a->tombstone == b->tombstone;
 }
 
 int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
                    struct sr_bytes encrypted_name, const struct sr_version *version,
                    struct sr_buf *scratch, struct sr_buf *value, struct sr_err *err)
 {
-    uint8_t aad[SR_AAD_BYTES];
-    uint8_t header[SR_HEADER_BYTES];
-    size_t plain_size = (size_t)version->value_size + SR_HEADER_BYTES;
-    size_t sealed_size = plain_size + SR_SEALED_OVERHEAD_BYTES;
-    size_t old_size = value->size;
-    struct sr_bytes record = {0};
-    size_t aad_size;
-    uint8_t *plain;
+    long long revision = version->mod_revision;
+    struct sr_version found = *version;
+    struct sr_record record = {0};
+    MDB_val stored;
     int status =
-        join_pieces(cursor, version, 2 + encrypted_name.size + sealed_size, scratch, &record, err);
+        join_pieces(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err);
 
+    if (status == SR_OK) {
+        status = sr_record_split(&stored, revision, &record, err);
+    }
     if (status != SR_OK) {
         return status;
     }
-    sr_check(record.data != NULL);
-    if (((size_t)record.data[0] << 8 | record.data[1]) != encrypted_name.size ||
-        memcmp(record.data + 2, encrypted_name.data, encrypted_name.size) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "revision %lld: its record is of another key",
-                          (long long)version->mod_revision);
+    if (!sr_bytes_equal(record.encrypted_name, encrypted_name)) {
+        return sr_err_set(err, SR_CORRUPT, "revision %lld: its record is of another key", revision);
     }
-    aad_size = sr_record_aad(aad, encrypted_name, version->mod_revision, version->sub);
-    plain = sr_buf_extend(value, plain_size);
-    status = sr_sealed_value_open(
-        decryptor, mdb_cursor_txn(cursor), SR_DOMAIN_RECORD, (struct sr_bytes){aad, aad_size},
-        (struct sr_bytes){record.data + 2 + encrypted_name.size, sealed_size}, plain, err);
-    if (status == SR_OK) {
-        sr_header_pack(header, version);
-        if (memcmp(header, plain + version->value_size, sizeof(header)) != 0) {
-            status = sr_err_set(err, SR_CORRUPT, "index and log differ");
-        }
+    status = sr_record_open(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err);
+    if (status == SR_OK && !headers_agree(&found, version)) {
+        value->size -= found.value_size;
+        return sr_err_set(err, SR_CORRUPT, "record of revision %lld: index and log differ",
+                          revision);
     }
-    if (status != SR_OK) {
-        value->size = old_size;
-        return sr_err_prefix(err, "record of revision %lld", (long long)version->mod_revision);
-    }
-    value->size = old_size + version->value_size;
-    return SR_OK;
+    return status;
 }

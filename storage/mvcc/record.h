@@ -1,27 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How a version is stored in LMDB: the keys of the tables idx and log, the header, and the data to
- * which the encryption binds its values. Integers are big-endian.
+ * How a version is stored in LMDB. The index has its sealed header (header.h). The log has its
+ * record: the size of the encrypted name, that name, and, sealed, value and header.
  *
- *   header  32 bytes: create revision u64, version u64, lease u64, sub u32,
- *                     value size u32 with the tombstone in the highest bit
- *   record  size of the encrypted name u16, the name, sealed header and value
+ * Both come in two forms, which may stand side by side. The short one has SR_SHORT_BIT in its first
+ * byte, and is written from feature level 6 on. Its record has the size of the name in that byte,
+ * in blocks; a long one has it as a u16, in bytes. Integers are big-endian.
  */
 #ifndef SR_STORAGE_MVCC_RECORD_H
 #define SR_STORAGE_MVCC_RECORD_H
 
 #include <string.h>
 
+#include "storage/mvcc/header.h"
 #include "storage/mvcc/lmdb.h"
-#include "storage/mvcc/mvcc.h"
 
-#define SR_HEADER_BYTES        32
-#define SR_HEADER_SEALED_BYTES (SR_HEADER_BYTES + SR_SEALED_OVERHEAD_BYTES)
-#define SR_IDX_SUFFIX_BYTES    8
-#define SR_IDX_KEY_BYTES       (SR_ENCRYPTED_NAME_BYTES_MAX + SR_IDX_SUFFIX_BYTES)
-#define SR_LOG_EVENT_BYTES     12 /* of the key, without the piece */
-#define SR_LOG_KEY_BYTES       14
-#define SR_AAD_BYTES           (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
+#define SR_IDX_SUFFIX_BYTES 8
+#define SR_IDX_KEY_BYTES    (SR_ENCRYPTED_NAME_BYTES_MAX + SR_IDX_SUFFIX_BYTES)
+#define SR_LOG_EVENT_BYTES  12 /* of the key, without the piece */
+#define SR_LOG_KEY_BYTES    14
 
 /* A key of the idx table: the encrypted name and the inverted revision, so that the newest comes
  * first. */
@@ -72,29 +69,40 @@ static inline void sr_log_key_pack(uint8_t out[SR_LOG_KEY_BYTES], int64_t revisi
     sr_put_u16(out + 12, piece);
 }
 
-void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version);
-/* SR_CORRUPT when it is not a header that sr_header_pack makes. */
-int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
-                     struct sr_version *ret_version, struct sr_err *err);
-
-/* The additional authenticated data for a header and for a record. Returns its size. */
-size_t sr_header_aad(uint8_t out[SR_AAD_BYTES], struct sr_bytes encrypted_name, int64_t revision);
-size_t sr_record_aad(uint8_t out[SR_AAD_BYTES], struct sr_bytes encrypted_name, int64_t revision,
-                     uint32_t sub);
-
+/* Flush thread: set @out to the sealed header of @version. */
+int sr_header_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
+                   const struct sr_version *version, struct sr_buf *out, struct sr_err *err);
 /* Decrypt the header @sealed of the idx entry (@encrypted_name, @revision). */
 int sr_header_open(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
                    int64_t revision, const MDB_val *sealed, struct sr_version *ret_version,
                    struct sr_err *err);
 
-/* The number of pieces that the record of a value of @value_size bytes is cut into. */
-static inline size_t sr_record_pieces(size_t encrypted_name_size, size_t value_size)
-{
-    size_t size = 2 + encrypted_name_size + value_size + SR_HEADER_BYTES + SR_SEALED_OVERHEAD_BYTES;
+/* The parts of a record. Nothing is proved of them. */
+struct sr_record {
+    struct sr_bytes encrypted_name;
+    struct sr_bytes sealed;
+    bool is_short;
+};
 
-    return (size + SR_RECORD_CHUNK_BYTES - 1) / SR_RECORD_CHUNK_BYTES;
-}
-
+/* Flush thread: set @out to the record of @version. The header is appended to @value for that. */
+int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
+                   const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
+                   struct sr_err *err);
+/* Find the parts in @stored. For the name, the first piece is enough. SR_CORRUPT, with @revision in
+ * its text. */
+int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
+                    struct sr_err *err);
+/* Decrypt @record, which was found at the revision and sub of @version. Complete @version, and
+ * append the value to @value. SR_CORRUPT, SR_KEY. */
+int sr_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
+                   struct sr_version *version, struct sr_buf *value, struct sr_err *err);
+/* How large the record of @version is, whose first piece is @first. */
+size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
+                       const struct sr_version *version);
+/* Move @cursor, on the log table, to a piece of the record of @version. SR_CORRUPT: it is missing.
+ */
+int sr_record_find_piece(MDB_cursor *cursor, const struct sr_version *version, size_t piece,
+                         MDB_val *ret, struct sr_err *err);
 /* Read the record of @version through @cursor, on the log table, and append its value to @value.
  * @scratch is used to join the pieces. */
 int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,

@@ -106,6 +106,9 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
         begin = *after;
         above = true;
     }
+    if (view == view->store->writer) {
+        sr_memtable_order(view->store->active);
+    }
     scan = sr_zalloc(sizeof(*scan));
     scan->view = view;
     scan->interval = interval;

@@ -6,7 +6,6 @@
 #include "storage/mvcc/scan_lmdb.h"
 
 #include "storage/mvcc/index_lookup.h"
-#include "storage/mvcc/pages.h"
 
 /* Entries stepped over one by one before the tree is searched again. */
 #define STEPS_MAX 4
@@ -16,7 +15,9 @@
 /* Move the cursor to @key, as sr_index_lookup_seek does. */
 static int seek(struct sr_lmdb_scan *scan, MDB_val *key, MDB_val *sealed, int *ret_status)
 {
-    return sr_index_lookup_seek(scan->view, scan->cursor, key, sealed, ret_status);
+    struct sr_version version;
+
+    return sr_index_lookup_seek(scan->view, scan->cursor, key, sealed, &version, ret_status);
 }
 
 /* Skip the entry at the cursor, whose revision is too new. Check first that the entry is
@@ -59,18 +60,6 @@ static int show_hidden(struct sr_lmdb_scan *scan, int64_t revision)
     return status;
 }
 
-/* A page is checked when the cursor comes to it, and not for each of its entries. */
-static bool is_on_whole_page(struct sr_lmdb_scan *scan, const MDB_val *key)
-{
-    size_t page_bytes = scan->view->store->lmdb.page_bytes;
-    uintptr_t page = (uintptr_t)key->mv_data / page_bytes;
-    if (page != scan->whole_page && !sr_pages_leaf_is_whole(key->mv_data, page_bytes)) {
-        return false;
-    }
-    scan->whole_page = page;
-    return true;
-}
-
 /* Find the first name with a visible version, starting with the entry (@key, @sealed) at the
  * cursor. @code and @status are the results of moving the cursor there. */
 static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *sealed)
@@ -91,7 +80,7 @@ static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key,
         if (code != 0) {
             return sr_lmdb_failed(code, "scan index", &view->err);
         }
-        if (!is_on_whole_page(scan, key)) {
+        if (!sr_index_page_is_whole(view, key)) {
             return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
         }
         code = sr_idx_key_parse(key, &encrypted_name, &revision, &view->err);
@@ -131,7 +120,6 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
     int code;
 
     scan->view = view;
-    scan->whole_page = 0;
     scan->revision = revision;
     scan->valid = false;
     if (view->broken != SR_OK) {

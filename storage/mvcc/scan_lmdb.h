@@ -12,7 +12,6 @@
 
 struct sr_lmdb_scan {
     struct sr_view *view;
-    uintptr_t whole_page; /* that was checked last: its address, in pages */
     MDB_cursor *cursor;
     int64_t revision;
     struct sr_idx_key place; /* of the current version */

@@ -13,6 +13,17 @@
 
 #define EPOCH_KEY_BYTES   4
 #define EPOCH_VALUE_BYTES (SR_SALT_BYTES + 4)
+#define EPOCH_MAX         0x7fffffu /* what the short form has room for: a start a minute, for 16 years */
+
+static bool is_short(uint32_t domain)
+{
+    return domain == SR_DOMAIN_SHORT_RECORD || domain == SR_DOMAIN_SHORT_HEADER;
+}
+
+static size_t overhead_of(uint32_t domain)
+{
+    return is_short(domain) ? SR_SHORT_OVERHEAD_BYTES : SR_SEALED_OVERHEAD_BYTES;
+}
 
 static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t dek_id,
                   const uint8_t salt[SR_SALT_BYTES], struct sr_sealer **ret, struct sr_err *err)
@@ -61,6 +72,9 @@ static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_ep
     }
     if (key.mv_size != EPOCH_KEY_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "epochs: a key of %zu bytes", key.mv_size);
+    }
+    if (sr_get_u32(key.mv_data) >= EPOCH_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "epochs: no number is left");
     }
     *ret_epoch = sr_get_u32(key.mv_data) + 1;
     return SR_OK;
@@ -125,13 +139,18 @@ int sr_sealed_value_make(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, st
         return status;
     }
     counter = sr_sealer_next(session->sealer);
-    sealed = sr_buf_extend(out, plain.size + SR_SEALED_OVERHEAD_BYTES);
-    sr_put_u32(sealed, session->epoch);
-    sr_put_u64(sealed + 4, counter);
+    sealed = sr_buf_extend(out, plain.size + overhead_of(domain));
+    if (is_short(domain)) {
+        sr_put_u32(sealed, SR_SHORT_BIT << 24 | session->epoch << 8);
+        sr_put_u32(sealed + 3, (uint32_t)counter);
+    } else {
+        sr_put_u32(sealed, session->epoch);
+        sr_put_u64(sealed + 4, counter);
+    }
     status = sr_seal(session->sealer, domain, counter, aad.data, aad.size, plain.data, plain.size,
-                     sealed + SR_SEALED_PREFIX_BYTES, err);
+                     sealed + overhead_of(domain) - SR_SEAL_TAG_BYTES, err);
     if (status != SR_OK) {
-        out->size -= plain.size + SR_SEALED_OVERHEAD_BYTES;
+        out->size -= plain.size + overhead_of(domain);
     }
     return status;
 }
@@ -204,16 +223,18 @@ int sr_sealed_value_open(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t 
                          struct sr_err *err)
 {
     struct sr_sealer *sealer = NULL;
-    int status;
+    size_t overhead = overhead_of(domain);
 
-    if (sealed.size < SR_SEALED_OVERHEAD_BYTES) {
+    if (sealed.size < overhead) {
         return sr_err_set(err, SR_CORRUPT, "a box of %zu bytes", sealed.size);
     }
-    status = decryptor_find(decryptor, txn, sr_get_u32(sealed.data), &sealer, err);
+    uint32_t first = sr_get_u32(sealed.data);
+    uint32_t epoch = is_short(domain) ? (first ^ SR_SHORT_BIT << 24) >> 8 : first;
+    uint64_t counter = is_short(domain) ? sr_get_u32(sealed.data + 3) : sr_get_u64(sealed.data + 4);
+    int status = decryptor_find(decryptor, txn, epoch, &sealer, err);
     if (status != SR_OK) {
         return status;
     }
-    return sr_unseal(sealer, domain, sr_get_u64(sealed.data + 4), aad.data, aad.size,
-                     sealed.data + SR_SEALED_PREFIX_BYTES, sealed.size - SR_SEALED_OVERHEAD_BYTES,
-                     out, err);
+    return sr_unseal(sealer, domain, counter, aad.data, aad.size,
+                     sealed.data + overhead - SR_SEAL_TAG_BYTES, sealed.size - overhead, out, err);
 }

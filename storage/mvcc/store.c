@@ -25,6 +25,7 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
 {
     sr_check(index >= store->published.applied_index); /* set by this thread alone */
     sr_view_end(store->writer);
+    sr_memtable_order(store->active);
     store->apply.applied_index = index;
     pthread_mutex_lock(&store->mutex);
     store->published = store->apply;
@@ -98,6 +99,7 @@ bool sr_store_freeze(struct sr_store *store, bool force)
     if (sr_view_is_open(store->writer) || atomic_load(&store->failed)) {
         return false;
     }
+    sr_memtable_order(active);
     active->state = store->apply;
     sr_parts_ref(store->parts, active->parts);
     store->frozen_index = store->apply.applied_index;
@@ -113,6 +115,11 @@ bool sr_store_freeze(struct sr_store *store, bool force)
 bool sr_store_compaction_pending(const struct sr_store *store)
 {
     return atomic_load(&store->compaction_pending);
+}
+
+bool sr_store_has_work(const struct sr_store *store)
+{
+    return sr_store_compaction_pending(store) || sr_index_buffer_is_behind(store);
 }
 
 bool sr_store_has_space(const struct sr_store *store)

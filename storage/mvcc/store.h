@@ -114,7 +114,9 @@ bool sr_store_freeze(struct sr_store *store, bool force);
  * buffer, and a slice of any pending compaction. Does nothing if there is nothing to write. After
  * SR_NO_SPACE the caller may try again; any other error fails the store. */
 int sr_store_flush(struct sr_store *store, struct sr_err *err);
-/* Whether compaction has more work. Call sr_store_flush again then. */
+/* Whether compaction or the index has more work. Call sr_store_flush again then. */
+bool sr_store_has_work(const struct sr_store *store);
+/* Whether compaction has. */
 bool sr_store_compaction_pending(const struct sr_store *store);
 
 /* ---- any thread ---- */

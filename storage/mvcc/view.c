@@ -80,6 +80,7 @@ static int renew(struct sr_view *view, struct sr_err *err)
 {
     /* A transaction that begins before their tables are there cannot use them. */
     view->has_leases = atomic_load(&view->store->lmdb.has_leases);
+    view->whole_page = 0;
     int status = mdb_txn_renew(view->txn);
 
     if (status != 0) {
@@ -243,28 +244,12 @@ uint64_t sr_view_applied_index(const struct sr_view *view)
     return view->state.applied_index;
 }
 
-/* The newest entry of @key at or below @revision in the first @count tables. */
-static const struct sr_memtable_entry *get_in_memory(const struct sr_view *view, int count,
-                                                     struct sr_bytes key, int64_t revision)
-{
-    const struct sr_memtable_entry *entry = NULL;
-
-    for (int i = 0; entry == NULL && i < count; i++) {
-        /* Where little is written, tables are empty, and their buckets not in the cache. */
-        if (view->tables[i] != NULL && atomic_load(&view->tables[i]->entries) > 0) {
-            entry = sr_memtable_get(view->tables[i], key, revision);
-        }
-    }
-    return entry;
-}
-
-/* The same in LMDB. SR_NOT_FOUND when there is none. */
+/* The newest version of @key at or below @revision in LMDB. SR_NOT_FOUND when there is none. */
 static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revision,
                        struct sr_version *ret_version)
 {
     struct sr_idx_key idx_key;
-    struct sr_bytes encrypted_name;
-    int64_t found_revision;
+    struct sr_version version;
     MDB_val found;
     MDB_val sealed;
     int status;
@@ -281,7 +266,7 @@ static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revisi
         sr_key_encode(view->store->lmdb.codec, key.data, key.size, idx_key.bytes);
     sr_idx_key_set_revision(&idx_key, revision);
     found = sr_idx_key_val(&idx_key);
-    code = sr_index_lookup_seek(view, view->idx, &found, &sealed, &status);
+    code = sr_index_lookup_seek(view, view->idx, &found, &sealed, &version, &status);
     if (status != SR_OK) {
         return status;
     }
@@ -291,12 +276,8 @@ static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revisi
     if (code != 0) {
         return sr_lmdb_failed(code, "read index", &view->err);
     }
-    code = sr_idx_key_parse(&found, &encrypted_name, &found_revision, &view->err);
-    if (code == SR_OK) {
-        code = sr_header_open(&view->decryptor, view->txn, encrypted_name, found_revision, &sealed,
-                              ret_version, &view->err);
-    }
-    return code;
+    *ret_version = version;
+    return SR_OK;
 }
 
 int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
@@ -308,7 +289,7 @@ int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
     if (revision > view->visible) {
         revision = view->visible;
     }
-    entry = get_in_memory(view, SR_TABLES, key, revision);
+    entry = sr_memtables_get(view->tables, SR_TABLES, key, revision);
     if (entry != NULL) {
         *ret_version = entry->version;
         return SR_OK;
@@ -337,7 +318,7 @@ int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_ver
                   struct sr_buf *value, struct sr_err *err)
 {
     const struct sr_memtable_entry *entry =
-        get_in_memory(view, SR_TABLES_WITH_VALUES, key, version->mod_revision);
+        sr_memtables_get(view->tables, SR_TABLES_WITH_VALUES, key, version->mod_revision);
     uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX];
     size_t encrypted_name_size;
     int status;

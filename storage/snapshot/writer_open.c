@@ -5,6 +5,7 @@
  */
 #include "base/alloc.h"
 #include "storage/snapshot/writer_impl.h"
+#include "storage/state/cluster_record.h"
 
 /* How much a crash may cost. It is also the size of a transaction. */
 #define STAGED_BYTES_MAX   ((size_t)4 * 1024 * 1024)
@@ -44,6 +45,9 @@ int sr_snapshot_writer_use_header(struct sr_snapshot_writer *writer, struct sr_b
                                        &writer->point, err);
     if (status == SR_OK && writer->point.cluster_id != wanted) {
         return sr_err_set(err, SR_REFUSED, "it is of another cluster");
+    }
+    if (status == SR_OK) {
+        sr_cluster_part_foresee(writer->store, writer->point.parts[SR_PART_CLUSTER].packed);
     }
     return status;
 }

@@ -78,6 +78,16 @@ int sr_cluster_part_check(const struct sr_store *store, struct sr_part *part, st
 void sr_cluster_part_published(struct sr_store *store, const struct sr_part *part)
 {
     atomic_store(&store->alarms, part->facts[SR_CLUSTER_ALARMS]);
+    atomic_store(&store->lmdb.may_shorten, part->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
+}
+
+void sr_cluster_part_foresee(struct sr_store *store, struct sr_bytes packed)
+{
+    Strongroom__ClusterRecord *record = unpack_strange(packed);
+    if (record != NULL) {
+        atomic_store(&store->lmdb.may_shorten, sr_cluster_level(record) >= SR_FEATURE_LEVEL_SHORT);
+        strongroom__cluster_record__free_unpacked(record, NULL);
+    }
 }
 
 /* ---- Apply ---- */

@@ -19,6 +19,9 @@ enum {
 /* For its row. */
 int sr_cluster_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err);
 void sr_cluster_part_published(struct sr_store *store, const struct sr_part *part);
+/* @store is being filled from a snapshot with the record @packed, which it gets last. Store its
+ * versions in the form of that record's feature level. Bytes that are no record change nothing. */
+void sr_cluster_part_foresee(struct sr_store *store, struct sr_bytes packed);
 
 /* Apply thread: execute @change, which belongs to the entry being applied. Fails only if the store
  * fails, or with SR_FORMAT when this node acts at a lower feature level. */

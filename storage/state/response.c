@@ -34,22 +34,13 @@ static size_t varint_size(uint64_t value)
     return (bits + 6) / 7;
 }
 
-static uint8_t *put_varint(uint8_t *out, uint64_t value)
-{
-    for (; value >= 0x80; value >>= 7) {
-        *out++ = (uint8_t)(value | 0x80);
-    }
-    *out++ = (uint8_t)value;
-    return out;
-}
-
 static uint8_t *put_number(uint8_t *out, uint8_t tag, int64_t value)
 {
     if (value == 0) {
         return out;
     }
     *out++ = tag;
-    return put_varint(out, (uint64_t)value);
+    return sr_put_varint(out, (uint64_t)value);
 }
 
 void sr_response_number(struct sr_buf *buf, uint8_t tag, int64_t value)
@@ -71,7 +62,7 @@ void sr_response_end(struct sr_buf *buf, size_t content)
     size_t size = buf->size - content;
     uint8_t *length = buf->data + content - LENGTH_BYTES;
     if (size <= MOVE_BYTES_MAX) {
-        uint8_t *start = put_varint(length, size);
+        uint8_t *start = sr_put_varint(length, size);
         memmove(start, buf->data + content, size);
         buf->size = (size_t)(start - buf->data) + size;
         return;
@@ -114,10 +105,10 @@ static void put_until_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key
     sr_buf_reserve(buf, 1 + varint_size(size) + size);
     uint8_t *out = buf->data + buf->size;
     *out++ = tag;
-    out = put_varint(out, size);
+    out = sr_put_varint(out, size);
     if (key.size > 0) {
         *out++ = SR_RESPONSE_BYTES(KV_KEY);
-        out = put_varint(out, key.size);
+        out = sr_put_varint(out, key.size);
         memcpy(out, key.data, key.size);
         out += key.size;
     }
@@ -126,7 +117,7 @@ static void put_until_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key
     out = put_number(out, SR_RESPONSE_NUMBER(KV_VERSION), version->version);
     if (with_value && version->value_size > 0) {
         *out++ = SR_RESPONSE_BYTES(KV_VALUE);
-        out = put_varint(out, version->value_size);
+        out = sr_put_varint(out, version->value_size);
     }
     buf->size = (size_t)(out - buf->data);
 }

@@ -17,7 +17,7 @@
 #include "base/alloc.h"
 #include "proto/batch.h"
 #include "proto/command.pb-c.h"
-#include "storage/mvcc/store.h"
+#include "storage/mvcc/store_internal.h"
 #include "storage/mvcc/view.h"
 
 #define CLUSTER          1
@@ -146,6 +146,7 @@ static struct sr_store *open_store(const struct sr_keyring *keyring, const char 
     struct sr_store *store = NULL;
     struct sr_err err;
     must(sr_store_open(&options, &store, &err), "open store", &err);
+    store->lmdb.may_shorten = true; /* as in a cluster of this version */
     return store;
 }
 

@@ -72,6 +72,7 @@ static void load(void)
         fixture_publish(&fixture);
         if (r == REVISIONS / 2) {
             fixture_flush(&fixture);
+            fixture.store->lmdb.may_shorten = true; /* half of them in each form */
         }
     }
     fixture_flush(&fixture);
@@ -79,13 +80,9 @@ static void load(void)
 }
 
 /* The record of a deletion has no value, so that no read of these looks at it. */
-static bool is_deletion(const char *table, size_t size)
+static bool is_deletion(const char *table, const MDB_val *key)
 {
-    char text[32];
-    size_t encrypted_name_size = sr_encrypted_name_size(key_of(0, text).size);
-
-    return strcmp(table, "log") == 0 &&
-           size == 2 + encrypted_name_size + SR_HEADER_BYTES + SR_SEALED_OVERHEAD_BYTES;
+    return strcmp(table, "log") == 0 && sr_get_u64(key->mv_data) % 11 == 0;
 }
 
 /* The order of the tables does not matter here, so LMDB's own comparator will do. */
@@ -105,7 +102,7 @@ static void collect(const char *table)
     assert_int_equal(mdb_dbi_open(txn, table, 0, &dbi), 0);
     assert_int_equal(mdb_cursor_open(txn, dbi, &cursor), 0);
     while (mdb_cursor_get(cursor, &key, &value, MDB_NEXT) == 0) {
-        if (is_deletion(table, value.mv_size)) {
+        if (is_deletion(table, &key)) {
             continue;
         }
         struct target *target = &targets[target_count++];

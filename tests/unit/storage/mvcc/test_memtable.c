@@ -79,6 +79,7 @@ static void orders_by_key_and_newest_first(void **state)
     add(memtable, "ab", 3, 1, "ab3");
     add(memtable, "b", 4, 0, "b4");
     add(memtable, "a", 5, 0, "a5");
+    sr_memtable_order(memtable);
     assert_string_equal(list(sr_memtable_seek(memtable, sr_bytes_of(""), false), false),
                         "a5 a3 ab3 b4 b2 ");
     assert_string_equal(list(sr_memtable_seek(memtable, sr_bytes_of("a"), true), false),
@@ -102,6 +103,9 @@ static void finds_the_version_of_a_revision(void **state)
     for (int64_t revision = 10; revision <= 1000; revision += 10) {
         (void)snprintf(text, sizeof(text), "%d", (int)revision);
         add(memtable, "hot", revision, 0, text);
+        for (int64_t older = 10; older <= revision; older += 10) { /* in order yet, or not */
+            assert_int_equal(atoi(get(memtable, "hot", older)), older);
+        }
     }
     assert_string_equal(get(memtable, "hot", INT64_MAX), "1000");
     assert_string_equal(get(memtable, "hot", 999), "990");
@@ -191,7 +195,10 @@ static void readers_need_no_lock(void **state)
         char key[16];
         (void)snprintf(key, sizeof(key), "k%d", (int)(revision % RACE_KEYS));
         add(race.memtable, key, revision, 0, "value");
-        atomic_store(&race.published, revision);
+        if (revision % 25 == 0) {
+            sr_memtable_order(race.memtable);
+            atomic_store(&race.published, revision);
+        }
     }
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(pthread_join(readers[i], &problems), 0);
@@ -229,6 +236,8 @@ static void headers_are_merged_in(void **state)
     add(second, "m", 5, 0, "value");
     add(second, "m", 6, 0, "value");
     add(second, "z", 6, 1, "value");
+    sr_memtable_order(first);
+    sr_memtable_order(second);
     sr_memtable_add_headers(all, first);
     assert_string_equal(names(sr_memtable_seek(all, sr_bytes_of(""), false)), "b2 m3 m1 ");
     sr_memtable_add_headers(all, second);
@@ -265,6 +274,7 @@ static void many_headers_are_merged_in(void **state)
             (void)snprintf(key, sizeof(key), "%d", rand_r(&seed) % 5000);
             add(part, key, ++revision, 0, "value");
         }
+        sr_memtable_order(part);
         sr_memtable_add_headers(all, part);
         sr_memtable_unref(part);
     }

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Pages that one transaction wrote lie behind each other, with a few of other tables between them.
+ * So a run goes on over small gaps, and over small steps back.
+ */
+#include "storage/mvcc/read_ahead.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define GAP_PAGES   32
+#define RUN_MIN     4
+#define PIECE_PAGES 32 /* the kernel may cut longer advice short */
+#define AHEAD_MAX   512
+
+void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
+{
+    uintptr_t page = (uintptr_t)at / page_bytes;
+    uint8_t *begin = (uint8_t *)at - (uintptr_t)at % page_bytes;
+
+    if (page + GAP_PAGES < ahead->page || page > ahead->page + GAP_PAGES) {
+        *ahead = (struct sr_read_ahead){.page = page};
+    }
+    if (page <= ahead->page) {
+        return;
+    }
+    ahead->page = page;
+    if (++ahead->run < RUN_MIN) {
+        return;
+    }
+    uintptr_t until = page + (4 * ahead->run < AHEAD_MAX ? 4 * ahead->run : AHEAD_MAX);
+    for (ahead->asked = ahead->asked > page ? ahead->asked : page; ahead->asked < until;
+         ahead->asked += PIECE_PAGES) {
+        (void)madvise(begin + (ahead->asked - page) * page_bytes, PIECE_PAGES * page_bytes,
+                      MADV_WILLNEED);
+    }
+}
+
+void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t file_bytes)
+{
+    uint64_t memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    uint8_t *page = (uint8_t *)inside - (uintptr_t)inside % page_bytes;
+    uint64_t number;
+
+    /* LMDB does not say where its map begins, but each page begins with its number. */
+    __builtin_memcpy(&number, page, sizeof(number));
+    if (number < file_bytes / page_bytes) {
+        (void)madvise(page - number * page_bytes, map_bytes,
+                      file_bytes < memory_bytes / 3 * 2 ? MADV_NORMAL : MADV_RANDOM);
+    }
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the kernel reads of LMDB's file before somebody needs it. Without any advice, each page that
+ * is not in the cache is a read of its own, and a thread waits for it.
+ */
+#ifndef SR_STORAGE_MVCC_READ_AHEAD_H
+#define SR_STORAGE_MVCC_READ_AHEAD_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* Follows one reader. It begins as zeros. Pages are addresses divided by their size. */
+struct sr_read_ahead {
+    uintptr_t page;  /* the furthest of the run */
+    uintptr_t asked; /* pages before this one were asked for */
+    size_t run;      /* pages in a row that were close behind each other */
+};
+
+/* The reader has come to @at, in LMDB's map. If it goes through the file in order, ask for what
+ * comes next: the more, the longer it has done so. */
+void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes);
+
+/* A file of @file_bytes is mapped, with @map_bytes, around @inside: something in one of its pages.
+ * While the file is small beside the machine's memory, a missing page brings its neighbours along.
+ * That fills a cold cache in seconds. In a larger file they would push out what is in use. */
+void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t file_bytes);
+
+#endif
