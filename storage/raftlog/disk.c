@@ -6,6 +6,7 @@
  * leaves it open.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +19,12 @@
 static int real_write(void *arg, int fd, const void *data, size_t size, uint64_t offset)
 {
     (void)arg;
-    return sr_file_pwrite(fd, data, size, offset);
+    int result = sr_file_pwrite(fd, data, size, offset);
+    /* A disk with larger sectors than ours refuses direct writes. The page cache takes them. */
+    if (result == -EINVAL && fcntl(fd, F_SETFL, 0) == 0) {
+        result = sr_file_pwrite(fd, data, size, offset);
+    }
+    return result;
 }
 
 static int real_sync(void *arg, int fd)
@@ -41,6 +47,13 @@ static int real_unlink(void *arg, int dir_fd, const char *name)
 
 const struct sr_raftlog_disk sr_raftlog_disk_real = {
     .write = real_write, .sync = real_sync, .rename = real_rename, .unlink = real_unlink};
+
+uint8_t *sr_raftlog_aligned(struct sr_buf *buf, size_t size)
+{
+    sr_buf_clear(buf);
+    uint8_t *room = sr_buf_extend(buf, size + SR_RAFTLOG_ALIGN);
+    return room + -(uintptr_t)room % SR_RAFTLOG_ALIGN;
+}
 
 bool sr_raftlog_is_zero(const uint8_t *data, size_t size)
 {

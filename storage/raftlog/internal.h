@@ -32,6 +32,7 @@
 #include "storage/raftlog/raftlog.h"
 
 #define SR_RAFTLOG_SECTOR         512
+#define SR_RAFTLOG_ALIGN          4096 /* of memory that is written directly */
 #define SR_RAFTLOG_PREAMBLE_BYTES 80
 #define SR_RAFTLOG_FRAME_HEADER   72
 #define SR_RAFTLOG_FRAME_MAGIC    UINT32_C(0x53524652)
@@ -211,6 +212,7 @@ struct sr_raftlog {
     char *dir;
     int dir_fd;
     uint64_t segment_bytes;
+    bool is_direct;
     atomic_bool failing; /* a thread is writing the reason */
     atomic_bool failed;  /* the reason is written */
     char reason[SR_RAFTLOG_REASON_BYTES];
@@ -248,6 +250,8 @@ void sr_raftlog_unlock(pthread_mutex_t *mutex);
 
 /* ---- Disk: storage/raftlog/disk.c ---- */
 
+/* Room for @size bytes in @buf, aligned for a direct write. What @buf held is gone. */
+uint8_t *sr_raftlog_aligned(struct sr_buf *buf, size_t size);
 /* These functions also update the metrics. Any failure closes the log for good, except a write that
  * finds no space. */
 int sr_raftlog_write_file(struct sr_raftlog *log, int fd, const void *data, size_t size,

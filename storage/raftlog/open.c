@@ -265,6 +265,7 @@ static struct sr_raftlog *new_log(const struct sr_raftlog_options *options)
     if (segment_bytes < SEGMENT_BYTES_MIN) {
         segment_bytes = SEGMENT_BYTES_MIN;
     }
+    log->is_direct = !options->is_buffered && options->disk == NULL;
     log->segment_bytes = (segment_bytes + 4095) / 4096 * 4096;
     pthread_mutex_t *mutexes[] = {&log->index_mutex, &log->vote_mutex, &log->prepare_mutex,
                                   &log->release_mutex, &log->metadata_mutex};

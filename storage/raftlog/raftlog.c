@@ -99,8 +99,8 @@ static size_t group_count(const struct sr_raftlog_pending *pending, size_t from,
 static int undo_write(struct sr_raftlog *log, size_t bytes, struct sr_err *err)
 {
     struct sr_err second;
-    memset(log->frame.data, 0, bytes);
-    if (sr_raftlog_write_file(log, log->writer.fd, log->frame.data, bytes, log->writer.end, "zeros",
+    const uint8_t *zeros = memset(sr_raftlog_aligned(&log->frame, bytes), 0, bytes);
+    if (sr_raftlog_write_file(log, log->writer.fd, zeros, bytes, log->writer.end, "zeros",
                               &second) != SR_OK ||
         sr_raftlog_sync_file(log, log->writer.fd, "zeros", &second) != SR_OK) {
         return sr_raftlog_fail(log, err);
@@ -125,15 +125,13 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame, c
     }
     sr_check(writer->end % SR_RAFTLOG_SECTOR == 0 && bytes <= writer->size - writer->end);
     struct sr_raftlog_place place = {.number = writer->number, .offset = writer->end};
-    sr_buf_clear(&log->frame);
+    uint8_t *sealed = sr_raftlog_aligned(&log->frame, bytes);
     memcpy(frame->before, writer->tag, sizeof(frame->before));
-    status = sr_raftlog_frame_seal(writer->sealer, place, frame, body,
-                                   sr_buf_extend(&log->frame, bytes), tag, err);
+    status = sr_raftlog_frame_seal(writer->sealer, place, frame, body, sealed, tag, err);
     if (status != SR_OK) {
         return status;
     }
-    status =
-        sr_raftlog_write_file(log, writer->fd, log->frame.data, bytes, writer->end, "frame", err);
+    status = sr_raftlog_write_file(log, writer->fd, sealed, bytes, writer->end, "frame", err);
     if (status == SR_NO_SPACE) {
         return undo_write(log, bytes, err);
     }
@@ -220,8 +218,8 @@ uint64_t sr_raftlog_waits_ms(const struct sr_raftlog *log)
     uint64_t sync_ns = atomic_load(&log->sync_since_ns);
     uint64_t vote_ns = atomic_load(&log->vote_since_ns);
     uint64_t since_ns = sync_ns == 0 || (vote_ns != 0 && vote_ns < sync_ns) ? vote_ns : sync_ns;
-    uint64_t now_ns = sr_clock_monotonic_ns();
-    return since_ns == 0 || now_ns < since_ns ? 0 : (now_ns - since_ns) / 1000000;
+    uint64_t now_ns = since_ns == 0 ? 0 : sr_clock_monotonic_ns();
+    return now_ns < since_ns ? 0 : (now_ns - since_ns) / 1000000;
 }
 
 /* ---- Dropping the prefix ---- */

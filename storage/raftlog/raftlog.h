@@ -61,6 +61,7 @@ struct sr_raftlog_options {
     uint64_t member_id;
     size_t segment_bytes;               /* 0: 16 MiB */
     const struct sr_raftlog_disk *disk; /* NULL: the real one */
+    bool is_buffered; /* write segments through the page cache, even where O_DIRECT works */
 };
 
 /* What the log found when it was opened. */

@@ -4,6 +4,9 @@
  * just reserved. In reserved space, every sync would also commit the file system's journal
  * (measured on ext4: 155 against 105 us for 4 KiB).
  *
+ * Segments are written past the page cache. Hardly anybody reads them, and a small frame costs one
+ * sector instead of a page. Each write is still followed by a sync, for the cache of the disk.
+ *
  * Filling takes tens of milliseconds, so another thread can prepare the next segment early. A
  * prepared segment is all zeros and not yet part of the log. It joins the log in two steps, each
  * synced: first its header, then its number in the vote file. Frames follow only after both.
@@ -27,13 +30,14 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
             sr_err_errno(err, SR_IO, errno, "reserve %llu bytes", (unsigned long long)size);
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
     }
-    uint8_t *zeros = sr_zalloc(ZEROS_BYTES);
+    struct sr_buf room = {0};
+    const uint8_t *zeros = memset(sr_raftlog_aligned(&room, ZEROS_BYTES), 0, ZEROS_BYTES);
     int status = SR_OK;
     for (uint64_t at = 0; at < size && status == SR_OK; at += ZEROS_BYTES) {
         size_t part = size - at < ZEROS_BYTES ? (size_t)(size - at) : ZEROS_BYTES;
         status = sr_raftlog_write_file(log, fd, zeros, part, at, "zeros", err);
     }
-    sr_free(zeros);
+    sr_buf_close(&room);
     return status;
 }
 
@@ -50,6 +54,9 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
     if (fd < 0) {
         status = sr_err_errno(err, SR_IO, errno, "create segment %s", name);
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
+    }
+    if (log->is_direct) {
+        (void)fcntl(fd, F_SETFL, O_DIRECT); /* some file systems have only the page cache */
     }
     status = fill_with_zeros(log, fd, size, err);
     if (status == SR_OK) {
@@ -75,7 +82,7 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
 static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header *header, int fd,
                         struct sr_sealer **ret_sealer, struct sr_err *err)
 {
-    uint8_t sector[SR_RAFTLOG_SECTOR];
+    _Alignas(SR_RAFTLOG_ALIGN) uint8_t sector[SR_RAFTLOG_SECTOR];
     struct sr_sealer *sealer = NULL;
     int status = sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_SEGMENT, header->preamble,
                                       &sealer, err);
