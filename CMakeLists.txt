@@ -33,6 +33,8 @@ add_library(strongroom_options INTERFACE)
 target_compile_options(strongroom_options INTERFACE
     -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-qual -Wformat=2
     -Wno-format-zero-length -Wimplicit-fallthrough -Wundef -Wvla -fno-common -fno-omit-frame-pointer
+    # Nobody replaces a function of ours at run time: so they may be inlined.
+    -fno-semantic-interposition -fno-plt
     # Clang holds us to it for what the macros of protobuf-c's headers do.
     $<$<C_COMPILER_ID:Clang>:-Wno-cast-qual>
     $<$<BOOL:${STRONGROOM_WERROR}>:-Werror>)

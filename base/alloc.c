@@ -12,6 +12,9 @@
 #include "base/check.h"
 #include "base/log.h"
 
+/* Up to this size glibc's malloc takes from a cache of the thread, without a lock. Its calloc does
+ * not. The first block of an arena is that small, too. */
+#define CACHED_BYTES_MAX  ((size_t)1024)
 #define ARENA_BLOCK_BYTES ((size_t)8192)
 #define ARENA_ALIGN       ((size_t)16)
 
@@ -41,7 +44,12 @@ void *sr_alloc(size_t size)
 
 void *sr_zalloc(size_t size)
 {
-    return must_exist(calloc(1, size == 0 ? 1 : size), size);
+    if (size > CACHED_BYTES_MAX) {
+        return must_exist(calloc(1, size), size);
+    }
+    void *memory = sr_alloc(size);
+    explicit_bzero(memory, size); /* of memset, the compiler would make calloc again */
+    return memory;
 }
 
 void *sr_calloc(size_t count, size_t size)
@@ -109,7 +117,9 @@ void sr_arena_init(struct sr_arena *arena, size_t limit_bytes)
 
 static struct sr_arena_block *arena_grow(struct sr_arena *arena, size_t size)
 {
-    size_t data_size = size > ARENA_BLOCK_BYTES ? size : ARENA_BLOCK_BYTES;
+    size_t usual =
+        arena->head == NULL ? CACHED_BYTES_MAX - sizeof(struct sr_arena_block) : ARENA_BLOCK_BYTES;
+    size_t data_size = size > usual ? size : usual;
     struct sr_arena_block *block = sr_try_alloc(sizeof(*block) + data_size);
     if (block == NULL) {
         return NULL;
@@ -145,7 +155,7 @@ void sr_arena_reset(struct sr_arena *arena)
     struct sr_arena_block *block = arena->head;
     while (block != NULL) {
         struct sr_arena_block *next = block->next;
-        if (next == NULL && block->size == ARENA_BLOCK_BYTES) {
+        if (keep == NULL && block->size <= ARENA_BLOCK_BYTES) {
             keep = block;
         } else {
             sr_free(block);
@@ -153,6 +163,7 @@ void sr_arena_reset(struct sr_arena *arena)
         block = next;
     }
     if (keep != NULL) {
+        keep->next = NULL;
         keep->used = 0;
     }
     arena->head = keep;
