@@ -107,6 +107,24 @@ uint64_t sr_raftlog_index_first(const struct sr_raftlog_index *index)
     return index->last_index + 1;
 }
 
+void sr_raftlog_index_fill(struct sr_raftlog_index *index, size_t position,
+                           struct sr_raftlog_index *read)
+{
+    sr_check(position + 1 < index->count && read->count == 1);
+    struct sr_raftlog_segment *segment = &index->segments[position];
+    struct sr_raftlog_index earlier = {.segments = index->segments, .count = position};
+    struct sr_raftlog_index later = {.segments = segment + 1,
+                                     .count = index->count - position - 1,
+                                     .last_index = index->last_index};
+
+    sr_check(segment->unread && segment->number == read->segments[0].number);
+    truncate_from(&earlier, sr_raftlog_index_first(read));
+    truncate_from(read, sr_raftlog_index_first(&later));
+    sr_free(segment->refs);
+    *segment = read->segments[0];
+    read->count = 0;
+}
+
 /* The last frame of @segment that begins at or before @entry. The caller knows that there is
  * one. */
 static const struct sr_raftlog_ref *search(const struct sr_raftlog_segment *segment, uint64_t entry)

@@ -133,6 +133,7 @@ struct sr_raftlog_segment {
     struct sr_raftlog_ref *refs;
     size_t ref_count;
     size_t ref_capacity;
+    bool unread; /* its refs are an estimate: see old_segments.c */
 };
 
 /* The segments, oldest first, and the live frames in each. */
@@ -151,6 +152,10 @@ void sr_raftlog_index_drop_segments(struct sr_raftlog_index *index, size_t count
 /* Add a frame of the newest segment. Its truncation takes effect first, then its entries. */
 void sr_raftlog_index_add_frame(struct sr_raftlog_index *index,
                                 const struct sr_raftlog_frame *frame, uint64_t offset);
+/* Replace the estimate for the segment at @position by the frames of @read, an index of that
+ * segment alone, which loses them. No later segment may be unread. */
+void sr_raftlog_index_fill(struct sr_raftlog_index *index, size_t position,
+                           struct sr_raftlog_index *read);
 uint64_t sr_raftlog_index_first(const struct sr_raftlog_index *index);
 /* The frame that holds @entry; NULL if there is none. */
 const struct sr_raftlog_ref *sr_raftlog_index_find(const struct sr_raftlog_index *index,
@@ -213,6 +218,7 @@ struct sr_raftlog {
     int dir_fd;
     uint64_t segment_bytes;
     bool is_direct;
+    uint64_t check_bytes_max;
     atomic_bool failing; /* a thread is writing the reason */
     atomic_bool failed;  /* the reason is written */
     char reason[SR_RAFTLOG_REASON_BYTES];
@@ -302,14 +308,25 @@ struct sr_raftlog_scan {
     uint64_t term_max; /* of all entries */
 };
 
-/* Read segment @number, check it up to @end, and add its frames to the index. For the newest
+/* Read segment @number, check it up to @end, and add its frames to @index. For the newest
  * segment @end is 0: it is checked up to its last complete frame. */
-int sr_raftlog_scan_segment(struct sr_raftlog *log, uint64_t number, uint64_t end,
-                            struct sr_raftlog_scan *ret, struct sr_err *err);
+int sr_raftlog_scan_segment(struct sr_raftlog *log, struct sr_raftlog_index *index, uint64_t number,
+                            uint64_t end, struct sr_raftlog_scan *ret, struct sr_err *err);
 /* Read only the header of segment @number. */
 int sr_raftlog_scan_header(struct sr_raftlog *log, uint64_t number,
                            struct sr_raftlog_segment_header *ret, struct sr_err *err);
 /* Check that segment @number was prepared but never used. */
 int sr_raftlog_scan_unused(struct sr_raftlog *log, uint64_t number, struct sr_err *err);
+
+/* ---- Segments that have a successor: storage/raftlog/old_segments.c ---- */
+
+/* Check segment @number up to the end that its successor gives, and add its frames to @index. */
+int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, uint64_t number,
+                        struct sr_raftlog_scan *ret, struct sr_err *err);
+/* At open: add segment @number to the index as unread. Of @ret only header and size are set. */
+int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftlog_scan *ret,
+                        struct sr_err *err);
+/* Read unread segments until the index knows for sure where @entry is. Any thread. */
+int sr_raftlog_old_reach(struct sr_raftlog *log, uint64_t entry, struct sr_err *err);
 
 #endif

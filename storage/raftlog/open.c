@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening the log. First everything is read and checked, and nothing is changed. The vote file
+ * Opening the log. First it is read and checked, and nothing is changed. The vote file
  * names the newest segment N and the oldest segment K:
  *
  *   below K     a crash interrupted their deletion: delete them
@@ -42,32 +42,31 @@ struct found {
 
 /* ---- Checking ---- */
 
-/* Check segment @number up to the end that its successor's header gives. */
+/* Whether old segment @number is left for later. The oldest never is: only its frames tell where
+ * the log begins. */
+static bool can_wait(const struct sr_raftlog *log, uint64_t number)
+{
+    return log->check_bytes_max != 0 && number != log->vote.oldest &&
+           log->vote.newest - number >= log->check_bytes_max / log->segment_bytes;
+}
+
 static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *found,
                          struct sr_err *err)
 {
-    struct sr_raftlog_segment_header next = {0};
     struct sr_raftlog_scan scan = {0};
-    bool newest = number == log->vote.newest;
-    int status = SR_OK;
+    int status;
 
-    if (!newest) {
-        status = sr_raftlog_scan_header(log, number + 1, &next, err);
+    if (number == log->vote.newest) {
+        status = sr_raftlog_scan_segment(log, &log->index, number, 0, &scan, err);
         if (status != SR_OK) {
-            sr_err_prefix(err, "segment %llu", (unsigned long long)number + 1);
-            return status;
+            sr_err_prefix(err, "segment %llu", (unsigned long long)number);
         }
-        if (next.before_end < SR_RAFTLOG_SECTOR) {
-            return sr_err_set(err, SR_CORRUPT, "segment %llu does not continue one",
-                              (unsigned long long)number + 1);
-        }
-    }
-    status = sr_raftlog_scan_segment(log, number, next.before_end, &scan, err);
-    if (status == SR_OK && !newest && memcmp(scan.tag, next.before_tag, sizeof(scan.tag)) != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "its end is not what its successor saw");
+    } else if (can_wait(log, number)) {
+        status = sr_raftlog_old_skip(log, number, &scan, err);
+    } else {
+        status = sr_raftlog_old_scan(log, &log->index, number, &scan, err);
     }
     if (status != SR_OK) {
-        sr_err_prefix(err, "segment %llu", (unsigned long long)number);
         return status;
     }
     found->newest = scan;
@@ -258,6 +257,7 @@ static struct sr_raftlog *new_log(const struct sr_raftlog_options *options)
     log->disk.rename = log->disk.rename != NULL ? log->disk.rename : sr_raftlog_disk_real.rename;
     log->disk.unlink = log->disk.unlink != NULL ? log->disk.unlink : sr_raftlog_disk_real.unlink;
     log->dir = sr_strdup(options->dir);
+    log->check_bytes_max = options->check_bytes_max;
     log->dir_fd = -1;
     log->vote_fd = -1;
     log->writer.fd = -1;

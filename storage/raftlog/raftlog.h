@@ -62,6 +62,9 @@ struct sr_raftlog_options {
     size_t segment_bytes;               /* 0: 16 MiB */
     const struct sr_raftlog_disk *disk; /* NULL: the real one */
     bool is_buffered; /* write segments through the page cache, even where O_DIRECT works */
+    /* The open reads about so much of the newest segments, the oldest one, and the headers of those
+     * between. They are checked when an entry is wanted from them. 0: it reads everything. */
+    uint64_t check_bytes_max;
 };
 
 /* What the log found when it was opened. */
@@ -110,6 +113,13 @@ int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_fo
  * the log does not hold the entry. Another thread may call this during appends and syncs. */
 int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scratch,
                     struct sr_raftlog_entry *ret_entry, struct sr_err *err);
+
+/* Read the newest finished segment with a number below @below from the disk, and authenticate all
+ * of it. @ret_number says which it was, and @ret_bytes how large. SR_NOT_FOUND, without @err, when
+ * there is none; SR_CORRUPT, SR_KEY, SR_FORMAT, SR_IO. SR_LIMIT, SR_NO_SPACE: try again. Any
+ * thread. */
+int sr_raftlog_scrub(struct sr_raftlog *log, uint64_t below, uint64_t *ret_number,
+                     uint64_t *ret_bytes, struct sr_err *err);
 
 /* Replace the snapshot metadata in the file `manifest`, atomically, and sync it. @data is libraft's
  * configuration and buffer as node/consensus packs them. It is stored encrypted. Any thread. */

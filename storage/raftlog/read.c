@@ -159,6 +159,9 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
 {
     struct where where;
     int status = sr_raftlog_usable(log, err);
+    if (status == SR_OK) {
+        status = sr_raftlog_old_reach(log, index, err);
+    }
     if (status != SR_OK) {
         return status;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reading a segment when the log is opened. Every frame is authenticated and decrypted. So damage
- * shows when the node starts, and not only when a follower asks for an entry.
+ * Reading a segment as a whole. Every frame is authenticated and decrypted. So damage shows when
+ * the node starts or scrubs, and not only when a follower asks for an entry.
  *
  * In the newest segment, one of three things follows the last good frame:
  *   only zeros: the log ends here;
@@ -23,6 +23,7 @@
 /* A segment being read: all of it in memory. */
 struct scan {
     struct sr_raftlog *log;
+    struct sr_raftlog_index *index; /* gets its frames */
     uint64_t number;
     uint8_t *bytes;
     uint64_t size;
@@ -53,7 +54,7 @@ static int load(struct scan *scan, uint64_t limit, struct sr_err *err)
     if (status != SR_OK) {
         goto out;
     }
-    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    posix_fadvise(fd, 0, (off_t)limit, POSIX_FADV_DONTNEED);
     scan->file_size = (uint64_t)stat.st_size;
     scan->size = limit != 0 && limit < scan->file_size ? limit : scan->file_size;
     scan->bytes = sr_try_alloc(scan->size + 1);
@@ -162,7 +163,7 @@ static int accept_frame(struct scan *scan, struct sr_raftlog_scan *found,
                         const struct sr_raftlog_frame *frame, const uint8_t *tag,
                         struct sr_err *err)
 {
-    struct sr_raftlog_index *index = &scan->log->index;
+    struct sr_raftlog_index *index = scan->index;
     uint64_t next = frame->truncate_from != 0 ? frame->truncate_from : index->last_index + 1;
 
     if (memcmp(frame->before, found->tag, sizeof(frame->before)) != 0) {
@@ -261,10 +262,10 @@ static int scan_frames(struct scan *scan, struct sr_raftlog_scan *found, uint64_
     return SR_OK;
 }
 
-int sr_raftlog_scan_segment(struct sr_raftlog *log, uint64_t number, uint64_t end,
-                            struct sr_raftlog_scan *ret, struct sr_err *err)
+int sr_raftlog_scan_segment(struct sr_raftlog *log, struct sr_raftlog_index *index, uint64_t number,
+                            uint64_t end, struct sr_raftlog_scan *ret, struct sr_err *err)
 {
-    struct scan scan = {.log = log, .number = number};
+    struct scan scan = {.log = log, .index = index, .number = number};
     struct sr_raftlog_scan found = {.end = SR_RAFTLOG_SECTOR};
 
     int status = load(&scan, end, err);
@@ -276,12 +277,12 @@ int sr_raftlog_scan_segment(struct sr_raftlog *log, uint64_t number, uint64_t en
     }
     found.size = scan.file_size;
     memcpy(found.tag, found.header.tag, sizeof(found.tag));
-    if (log->index.count == 0) {
-        log->index.last_index = found.header.next_index - 1;
-    } else if (found.header.next_index != log->index.last_index + 1) {
+    if (index->count == 0) {
+        index->last_index = found.header.next_index - 1;
+    } else if (found.header.next_index != index->last_index + 1) {
         status = sr_err_set(err, SR_CORRUPT, "begins at index %llu instead of %llu",
                             (unsigned long long)found.header.next_index,
-                            (unsigned long long)log->index.last_index + 1);
+                            (unsigned long long)index->last_index + 1);
         goto out;
     }
     if (end == 0 && found.header.size != scan.file_size) {
@@ -290,7 +291,7 @@ int sr_raftlog_scan_segment(struct sr_raftlog *log, uint64_t number, uint64_t en
                        (unsigned long long)scan.file_size, (unsigned long long)found.header.size);
         goto out;
     }
-    sr_raftlog_index_add_segment(&log->index, number, found.size, found.header.preamble);
+    sr_raftlog_index_add_segment(index, number, found.size, found.header.preamble);
     status = scan_frames(&scan, &found, end, err);
     if (status == SR_OK) {
         *ret = found;
