@@ -5,4 +5,5 @@ strongroom_library(sr_mvcc
         part.c pin.c record.c request_clock.c request_ids.c request_record.c request_ring.c scan.c
         scan_lmdb.c sealed_value.c state_hash.c store.c view.c writer.c
         header.c memtable_order.c read_ahead.c
+        pages_live.c scrub.c
     LINK sr_keys PkgConfig::lmdb)

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "storage/mvcc/index_check.h"
 
+#include <limits.h>
+#include <stdio.h>
+
 #include "storage/mvcc/pages.h"
 #include "storage/mvcc/record.h"
 
@@ -45,4 +48,18 @@ int sr_verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *path, 
     status = sr_pages_check_table(path, "idx", &visitor, err);
     sr_decryptor_close(&index.decryptor);
     return status;
+}
+
+int sr_verify_unindexed(const char *dir, int64_t indexed, struct sr_err *err)
+{
+    uint8_t from[SR_LOG_KEY_BYTES];
+    char path[PATH_MAX];
+
+    if (snprintf(path, sizeof(path), "%s/data.mdb", dir) >= PATH_MAX) {
+        return sr_err_set(err, SR_INVALID, "path is too long");
+    }
+    /* One revision early, so that the separators on the way meet the keys on both of their sides.
+     */
+    sr_log_key_pack(from, indexed, 0, 0);
+    return sr_pages_check_tail(path, "log", (struct sr_bytes){from, sizeof(from)}, err);
 }

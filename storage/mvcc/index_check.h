@@ -13,5 +13,9 @@
 /* Check the order, names and headers of the index in the file @path, which must have passed
  * sr_pages_check. @txn is a read transaction on it. SR_CORRUPT, SR_KEY, SR_IO. */
 int sr_verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *path, struct sr_err *err);
+/* Check the pages of the log table in @dir that hold the revisions after @indexed. A start makes
+ * the rest of the index of them: an event that it missed would never be found. SR_CORRUPT, SR_IO.
+ */
+int sr_verify_unindexed(const char *dir, int64_t indexed, struct sr_err *err);
 
 #endif

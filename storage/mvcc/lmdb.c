@@ -24,7 +24,7 @@
 #define TABLES_MAX       8
 #define MAP_BYTES        ((size_t)1 << 40)
 #define MAP_BYTES_ASAN   ((size_t)1 << 34)
-#define READERS_MAX      (SR_VIEWS_MAX + 10) /* the others: writer view, opening, some spare */
+#define READERS_MAX      (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, spare */
 
 #define PREFETCH_BYTES   4096
 #define CACHE_LINE_BYTES 64
@@ -245,15 +245,13 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
 }
 
 /* Check the file before LMDB reads it. */
-static int check_pages(const struct sr_store_options *options, char path[PATH_MAX],
+static int check_pages(const struct sr_store_options *options, char path[PATH_MAX], bool *ret_whole,
                        struct sr_err *err)
 {
-    bool empty = false;
-
     if (snprintf(path, PATH_MAX, "%s/data.mdb", options->dir) >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "path is too long");
     }
-    return sr_pages_check(path, "idx", &empty, err);
+    return sr_pages_check_start(path, "idx", options->check_bytes_max, ret_whole, err);
 }
 
 int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial,
@@ -263,7 +261,7 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
     MDB_txn *txn = NULL;
     char path[PATH_MAX];
     bool empty = false;
-    int status = check_pages(options, path, err);
+    int status = check_pages(options, path, &lmdb.checked_whole, err);
 
     if (status == SR_OK) {
         status = open_env(options, &lmdb, err);
@@ -280,9 +278,10 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
         goto out;
     }
     status = open_content(&lmdb, txn, options, empty, err);
-    if (status == SR_OK) {
-        status = empty ? sr_meta_put_sealed(&lmdb, txn, "state", initial, err)
-                       : sr_verify_index(&lmdb, txn, path, err);
+    if (status == SR_OK && empty) {
+        status = sr_meta_put_sealed(&lmdb, txn, "state", initial, err);
+    } else if (status == SR_OK && lmdb.checked_whole) {
+        status = sr_verify_index(&lmdb, txn, path, err);
     }
     if (status != SR_OK) {
         goto out;

@@ -11,7 +11,7 @@
 
 /* ---- Tables ---- */
 
-static int compare_bytes(void *arg, struct sr_bytes a, struct sr_bytes b)
+int sr_page_compare_bytes(void *arg, struct sr_bytes a, struct sr_bytes b)
 {
     size_t size = a.size < b.size ? a.size : b.size;
     int order = memcmp(a.data, b.data, size);
@@ -26,13 +26,36 @@ struct tables {
     const char *wanted;       /* or find this one */
     struct sr_page_tree tree; /* found */
     bool found;
+    bool quick; /* of the tables that grow with the data, check the first leaf only */
 };
+
+static int stop_at_once(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    (void)arg;
+    (void)key;
+    (void)value;
+    (void)err;
+    return SR_AGAIN;
+}
+
+/* The other tables have bounds, and a start loads them anyway. */
+static bool grows_with_data(const char *name)
+{
+    return strcmp(name, "idx") == 0 || strcmp(name, "log") == 0 || strcmp(name, "attached") == 0;
+}
+
+/* Whether no sealed value can be read without this table. */
+static bool is_basic(const char *name)
+{
+    return strcmp(name, "meta") == 0 || strcmp(name, "epoch") == 0;
+}
 
 static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct tables *tables = arg;
-    static const struct sr_pages_visitor ordered = {.compare = compare_bytes};
+    static const struct sr_pages_visitor ordered = {.compare = sr_page_compare_bytes};
     static const struct sr_pages_visitor in_any_order = {0};
+    static const struct sr_pages_visitor first_leaf = {.entry = stop_at_once};
     const char *name = tables->wanted != NULL ? tables->wanted : tables->unordered;
     bool same = sr_bytes_equal(key, sr_bytes_of(name));
     struct sr_page_tree tree;
@@ -47,7 +70,11 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
     if (tree.flags != 0) {
         return sr_err_set(err, SR_CORRUPT, "table %s: flags %#x", text, tree.flags);
     }
-    if (tables->wanted == NULL) {
+    if (tables->quick && grows_with_data(text)) {
+        int status = sr_page_tree_walk(tables->file, &tree, &first_leaf, text, err);
+        return status == SR_AGAIN ? SR_OK : status;
+    }
+    if (tables->wanted == NULL || (!same && is_basic(text))) {
         return sr_page_tree_walk(tables->file, &tree, same ? &in_any_order : &ordered, text, err);
     }
     if (same) {
@@ -60,7 +87,7 @@ static int visit_table(void *arg, struct sr_bytes key, struct sr_bytes value, st
 static int walk_tables(struct tables *tables, struct sr_err *err)
 {
     struct sr_pages_visitor visitor = {
-        .compare = compare_bytes, .entry = visit_table, .arg = tables};
+        .compare = sr_page_compare_bytes, .entry = visit_table, .arg = tables};
 
     if (tables->file->main.flags != 0) {
         return sr_err_set(err, SR_CORRUPT, "flags %#x", tables->file->main.flags);
@@ -105,8 +132,8 @@ static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, str
     return SR_OK;
 }
 
-/* Runs after the trees, when all used pages are known: none of them may be free. Reading the list
- * marks its own pages as used. */
+/* Marks the free pages, and those of the list itself. So a page that is free and in a tree shows as
+ * used twice, whichever is walked first. */
 static int check_free(struct sr_page_file *file, struct sr_err *err)
 {
     struct sr_pages_visitor visitor = {
@@ -119,6 +146,16 @@ static int check_free(struct sr_page_file *file, struct sr_err *err)
 }
 
 /* ---- From outside ---- */
+
+int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_page_tree *ret,
+                      struct sr_err *err)
+{
+    struct tables tables = {.file = file, .wanted = name, .tree = {.root = PAGE_NONE}};
+    int status = walk_tables(&tables, err);
+
+    *ret = tables.tree;
+    return status == SR_OK ? check_free(file, err) : status;
+}
 
 int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err)
 {
@@ -136,6 +173,38 @@ int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, str
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
 }
 
+int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
+                         bool *ret_whole, struct sr_err *err)
+{
+    struct sr_page_file file;
+    struct tables tables = {.file = &file, .unordered = unordered, .quick = true};
+    bool empty = false;
+    int status = sr_page_file_open(&file, path, &empty, err);
+
+    *ret_whole = bytes_max == 0 || file.pages * file.page_size <= bytes_max;
+    if (status == SR_OK && !*ret_whole) {
+        status = walk_tables(&tables, err);
+        if (status == SR_OK) {
+            status = check_free(&file, err);
+        }
+        /* The file seems to be cut off. The whole check tells for sure. */
+        *ret_whole = !sr_page_file_end_is_marked(&file);
+    }
+    sr_page_file_close(&file);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "%s", path);
+    }
+    return *ret_whole ? sr_pages_check(path, unordered, &empty, err) : SR_OK;
+}
+
+int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from,
+                        struct sr_err *err)
+{
+    struct sr_pages_visitor visitor = {.compare = sr_page_compare_bytes, .from = from};
+
+    return sr_pages_check_table(path, name, &visitor, err);
+}
+
 int sr_pages_check_table(const char *path, const char *name, const struct sr_pages_visitor *visitor,
                          struct sr_err *err)
 {
@@ -151,6 +220,9 @@ int sr_pages_check_table(const char *path, const char *name, const struct sr_pag
     status = walk_tables(&tables, err);
     if (status == SR_OK && !tables.found) {
         status = sr_err_set(err, SR_CORRUPT, "there is no table %s", name);
+    }
+    if (status == SR_OK) {
+        status = check_free(&file, err);
     }
     if (status == SR_OK) {
         status = sr_page_tree_walk(&file, &tables.tree, visitor, name, err);

@@ -4,8 +4,8 @@
  *
  * LMDB has no checksums: it trusts every page number, offset and size that it reads. Values are
  * encrypted and authenticated when they are read. But a flipped bit in the structure of a page can
- * hide a key, show an old page, or crash the process. So the whole file is checked when it is
- * opened, without LMDB:
+ * hide a key, show an old page, or crash the process. So the file is checked without LMDB, when it
+ * is opened or by the scrub (scrub.h):
  *
  *   metas     both meta pages are valid, and one follows the other
  *   trees     each page has the expected kind, lies within the file, is used once and is not free.
@@ -28,15 +28,23 @@
 struct sr_pages_visitor {
     int (*compare)(void *arg, struct sr_bytes a, struct sr_bytes b);
     /* Called for each entry, in order. NULL: no check of entries. The walk ends when it does not
-     * return SR_OK. */
+     * return SR_OK. With SR_AGAIN that is no error, and the walk returns SR_AGAIN. */
     int (*entry)(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err);
     void *arg;
+    struct sr_bytes from; /* begin at the first key that is not less; empty: at the first of all */
 };
 
 /* Check the file @path. The order of table @unordered is not checked, as its comparator is not
  * known yet. A missing or empty file is fine (@ret_empty). SR_CORRUPT, SR_FORMAT (not what LMDB 0.9
  * writes here), SR_IO. */
 int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err);
+/* The same, if the file has at most @bytes_max, or that is 0. Otherwise the tables that grow with
+ * the data are checked from their root to their first leaf only. @ret_whole says which it was. */
+int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
+                         bool *ret_whole, struct sr_err *err);
+/* Check table @name, whose keys are ordered as bytes, from the key @from to its end. */
+int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from,
+                        struct sr_err *err);
 /* Check the order and the entries of table @name. The file must have passed sr_pages_check. */
 int sr_pages_check_table(const char *path, const char *name, const struct sr_pages_visitor *visitor,
                          struct sr_err *err);

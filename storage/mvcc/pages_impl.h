@@ -50,6 +50,9 @@ struct sr_page_file {
     struct sr_page_tree free;
     struct sr_page_tree main;
     uint8_t *used; /* a bit a page */
+    uint64_t read_bytes;
+    uint8_t *map;       /* LMDB's map of the file, or NULL. With it, ... */
+    struct sr_buf cold; /* ... the numbers (u64) of pages that were read and had not been cached */
 };
 
 static inline uint16_t sr_page_u16(const uint8_t *at)
@@ -78,6 +81,11 @@ static inline uint64_t sr_page_u64(const uint8_t *at)
 int sr_page_file_open(struct sr_page_file *file, const char *path, bool *ret_empty,
                       struct sr_err *err);
 void sr_page_file_close(struct sr_page_file *file);
+/* For a file that LMDB has open, with fd and page_size set: read the meta page of @transaction. It
+ * is valid only as long as no later transaction has committed. The caller frees file->used. */
+int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr_err *err);
+/* Whether all pages behind the end of the file are marked, as those of the free list are. */
+bool sr_page_file_end_is_marked(const struct sr_page_file *file);
 void sr_page_tree_read(const uint8_t bytes[TREE_BYTES], struct sr_page_tree *ret);
 /* Mark @page as used. SR_CORRUPT when it is not in the file, or is used already. */
 int sr_page_take(struct sr_page_file *file, uint64_t page, struct sr_err *err);
@@ -88,10 +96,19 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
 int sr_page_read_big(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
                      uint64_t *ret_pages, struct sr_err *err);
 
+/* ---- pages.c ---- */
+
+/* LMDB's own order of keys. @arg is not used. */
+int sr_page_compare_bytes(void *arg, struct sr_bytes a, struct sr_bytes b);
+/* Check the list of tables, the tables `meta` and `epoch` and the free list, and find the tree of
+ * table @name. It is an empty one if there is no such table. */
+int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_page_tree *ret,
+                      struct sr_err *err);
+
 /* ---- pages_walk.c ---- */
 
 /* Check all pages of @tree, mark them as used, and show its entries to @visitor. Errors call the
- * tree @name. */
+ * tree @name. The counts of the tree are compared only if the visitor has seen all of it. */
 int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree,
                       const struct sr_pages_visitor *visitor, const char *name, struct sr_err *err);
 

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -106,22 +107,9 @@ static int check_metas(const struct meta metas[METAS], struct sr_err *err)
     return sr_err_set(err, SR_CORRUPT, "metas of transactions %" PRIu64 " and %" PRIu64, even, odd);
 }
 
-static int open_metas(struct sr_page_file *file, uint64_t bytes, struct sr_err *err)
+static int use_meta(struct sr_page_file *file, const struct meta *newest, uint64_t bytes,
+                    struct sr_err *err)
 {
-    struct meta metas[METAS];
-    const struct meta *newest;
-    int status = read_meta(file, 0, 0, &metas[0], err);
-
-    if (status == SR_OK) {
-        status = read_meta(file, 1, metas[0].page_size, &metas[1], err);
-    }
-    if (status == SR_OK) {
-        status = check_metas(metas, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
-    newest = &metas[metas[1].transaction > metas[0].transaction];
     file->page_size = newest->page_size;
     file->pages = bytes / newest->page_size;
     file->last_page = newest->last_page;
@@ -139,6 +127,42 @@ static int open_metas(struct sr_page_file *file, uint64_t bytes, struct sr_err *
     }
     memset(file->used, 0, file->last_page / 8 + 1);
     return SR_OK;
+}
+
+static int open_metas(struct sr_page_file *file, uint64_t bytes, struct sr_err *err)
+{
+    struct meta metas[METAS];
+    int status = read_meta(file, 0, 0, &metas[0], err);
+
+    if (status == SR_OK) {
+        status = read_meta(file, 1, metas[0].page_size, &metas[1], err);
+    }
+    if (status == SR_OK) {
+        status = check_metas(metas, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    return use_meta(file, &metas[metas[1].transaction > metas[0].transaction], bytes, err);
+}
+
+int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr_err *err)
+{
+    uint64_t page = transaction % METAS;
+    struct meta meta = {0};
+    struct stat info;
+    int status = read_meta(file, page, page * file->page_size, &meta, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    if (meta.transaction != transaction || meta.page_size != file->page_size) {
+        return sr_err_set(err, SR_CORRUPT, "meta %" PRIu64 " is not what was written", page);
+    }
+    if (fstat(file->fd, &info) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "stat");
+    }
+    return use_meta(file, &meta, (uint64_t)info.st_size, err);
 }
 
 int sr_page_file_open(struct sr_page_file *file, const char *path, bool *ret_empty,
@@ -186,6 +210,26 @@ static bool is_used(const struct sr_page_file *file, uint64_t page)
     return (file->used[page / 8] >> (page % 8) & 1) != 0;
 }
 
+bool sr_page_file_end_is_marked(const struct sr_page_file *file)
+{
+    for (uint64_t page = file->pages; page <= file->last_page; page++) {
+        if (!is_used(file, page)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void note_if_cold(struct sr_page_file *file, uint64_t page)
+{
+    unsigned char cached = 1;
+
+    if (file->map != NULL && page < file->pages &&
+        mincore(file->map + page * file->page_size, 1, &cached) == 0 && (cached & 1) == 0) {
+        sr_buf_append_u64(&file->cold, page);
+    }
+}
+
 int sr_page_take(struct sr_page_file *file, uint64_t page, struct sr_err *err)
 {
     if (page < METAS || page > file->last_page) {
@@ -203,6 +247,8 @@ int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct 
     int status = sr_page_take(file, page, err);
 
     if (status == SR_OK) {
+        note_if_cold(file, page);
+        file->read_bytes += file->page_size;
         status = read_at(file, page * file->page_size, out, file->page_size, err);
     }
     if (status == SR_OK && sr_page_u64(out) != page) {
@@ -241,6 +287,7 @@ int sr_page_read_big(struct sr_page_file *file, uint64_t page, size_t size, stru
         status = read_at(file, page * file->page_size + PAGE_HEADER, sr_buf_extend(out, size), size,
                          err);
     }
+    file->read_bytes += size;
     *ret_pages = pages;
     return status;
 }

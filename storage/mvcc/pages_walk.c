@@ -28,6 +28,10 @@ struct walk {
     size_t before_size;
     bool has_before;
     bool is_separator;
+    bool seeking; /* visitor->from has not been reached */
+    /* The visitor has had enough. The keys in the pages at hand are still put to the test of order:
+     * the walk that goes on from here finds its way by them. */
+    bool stopped;
     struct sr_buf big;
 };
 
@@ -140,6 +144,24 @@ static int check_order(struct walk *walk, struct sr_bytes key, bool separator, s
     return SR_OK;
 }
 
+static int compare_to_start(const struct walk *walk, struct sr_bytes key)
+{
+    return walk->visitor->compare(walk->visitor->arg, key, walk->visitor->from);
+}
+
+/* Whether all keys below child @i of the branch @page come before the start of the walk. */
+static bool is_before_start(const struct walk *walk, const uint8_t *page, size_t i)
+{
+    struct node next;
+    size_t size;
+
+    if (!walk->seeking || i + 1 == count_of(page)) {
+        return false;
+    }
+    sr_check(node_of(walk->file->page_size, page, i + 1, &next, &size));
+    return compare_to_start(walk, next.key) <= 0;
+}
+
 /* ---- The tree ---- */
 
 static int walk_entry(struct walk *walk, const struct node *node, struct sr_err *err)
@@ -153,7 +175,11 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
         return sr_err_set(err, SR_CORRUPT, "an impossible entry");
     }
     status = check_order(walk, node->key, false, err);
-    if (status == SR_OK && (node->flags & NODE_BIG) != 0) {
+    walk->seeking = walk->seeking && compare_to_start(walk, node->key) < 0;
+    if (status != SR_OK || walk->seeking || walk->stopped) {
+        return status;
+    }
+    if ((node->flags & NODE_BIG) != 0) {
         sr_buf_clear(&walk->big);
         status = sr_page_read_big(walk->file, sr_page_u64(node->data), node->data_size, &walk->big,
                                   &pages, err);
@@ -163,7 +189,8 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
     if (status == SR_OK && walk->visitor->entry != NULL) {
         status = walk->visitor->entry(walk->visitor->arg, node->key, value, err);
     }
-    return status;
+    walk->stopped = status == SR_AGAIN;
+    return walk->stopped ? SR_OK : status;
 }
 
 static int walk_leaf(struct walk *walk, const uint8_t *page, struct sr_err *err)
@@ -196,7 +223,7 @@ static int walk_branch(struct walk *walk, const uint8_t *page, unsigned level, s
         if (i > 0) {
             status = check_order(walk, node.key, true, err);
         }
-        if (status == SR_OK) {
+        if (status == SR_OK && !walk->stopped && !is_before_start(walk, page, i)) {
             status = walk_page(walk, node.child, level + 1, err);
         }
     }
@@ -233,7 +260,8 @@ static bool counts_agree(const struct walk *walk)
 int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree,
                       const struct sr_pages_visitor *visitor, const char *name, struct sr_err *err)
 {
-    struct walk walk = {.file = file, .tree = tree, .visitor = visitor};
+    struct walk walk = {
+        .file = file, .tree = tree, .visitor = visitor, .seeking = visitor->from.size > 0};
     int status = SR_OK;
 
     if ((tree->root == PAGE_NONE) != (tree->depth == 0) || tree->depth > DEPTH_MAX) {
@@ -243,11 +271,14 @@ int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree
     if (tree->depth > 0) {
         status = walk_page(&walk, tree->root, 0, err);
     }
-    if (status == SR_OK && !counts_agree(&walk)) {
+    if (status == SR_OK && visitor->from.size == 0 && !walk.stopped && !counts_agree(&walk)) {
         status = sr_err_set(err, SR_CORRUPT, "%" PRIu64 " entries instead of %" PRIu64,
                             walk.entries, tree->entries);
     }
     sr_free(walk.pages);
     sr_buf_close(&walk.big);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "table %s", name);
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "table %s", name);
+    }
+    return walk.stopped ? SR_AGAIN : SR_OK;
 }

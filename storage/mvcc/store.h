@@ -47,13 +47,16 @@ struct sr_store_options {
     size_t timed_requests_max;       /* 0: SR_TIMED_REQUESTS_MAX; the same on all nodes */
     unsigned feature_level;          /* higher commands fail the store; 0: SR_FEATURE_LEVEL */
     uint64_t disk_reserve_bytes;     /* below this much free disk sr_store_has_space is false */
+    /* Of a larger file the open checks only what it needs, and the caller must scrub (scrub.h).
+     * 0: it checks every page of any file. */
+    uint64_t check_bytes_max;
 };
 
 /* Open the store, or create it. This reads and checks every page of an existing file (pages.h,
- * index_check.h), which takes about a second for a gigabyte. The table `meta` proves that the keys
- * are right before any other table is read: with a wrong name key, LMDB would compare names
- * wrongly. SR_KEY, SR_REFUSED (another cluster's or member's), SR_FORMAT (newer), SR_CORRUPT,
- * SR_IO, SR_NO_SPACE. */
+ * index_check.h), which takes about a second for a gigabyte; but see check_bytes_max. The table
+ * `meta` proves that the keys are right before any other table is read: with a wrong name key, LMDB
+ * would compare names wrongly. SR_KEY, SR_REFUSED (another cluster's or member's), SR_FORMAT
+ * (newer), SR_CORRUPT, SR_IO, SR_NO_SPACE. */
 int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
                   struct sr_err *err);
 /* Close the store. All views must be closed before. Changes that were not flushed are in the Raft
@@ -189,6 +192,9 @@ struct sr_store_metrics {
     struct sr_counter leases_expired;
     struct sr_counter passed_over; /* skipped: no command in any version */
     struct sr_counter flushed_entries;
+    struct sr_counter scrub_bytes;
+    struct sr_gauge scrub_percent;     /* of the pass that runs; 100: none does */
+    struct sr_gauge scrub_completed_s; /* when the last one ended, since 1970; 0: never */
     struct sr_gauge open_views;
     struct sr_gauge memtable_entries; /* active and frozen */
     struct sr_gauge memtable_bytes;

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
+#include "storage/mvcc/index_check.h"
 #include "storage/mvcc/lease_table.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/parts.h"
@@ -45,6 +46,9 @@ static int load(struct sr_store *store, struct sr_err *err)
     }
     status = sr_state_read(&store->decryptor, txn, &store->durable, &store->compaction,
                            &store->index_buffer.indexed, err);
+    if (status == SR_OK && !store->lmdb.checked_whole) {
+        status = sr_verify_unindexed(store->dir, store->index_buffer.indexed, err);
+    }
     if (status == SR_OK) {
         status = sr_parts_load(store, txn, err);
     }

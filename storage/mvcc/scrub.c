@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One slice of a scrub. An old copy of a page is authentic in itself, but it makes index and log
+ * differ. To look up each version in the other table would read the disk at random. So the hashes
+ * of the versions are added up instead: the sums must be equal.
+ */
+#include "storage/mvcc/scrub.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "storage/keys/siphash.h"
+#include "storage/mvcc/event.h"
+#include "storage/mvcc/pages_live.h"
+#include "storage/mvcc/store_internal.h"
+
+#define SLICE_NS        UINT64_C(100000000)
+#define ALL_SLICE_BYTES (UINT64_C(16) << 20)
+
+struct slice {
+    const struct sr_lmdb *lmdb;
+    struct sr_scrub after; /* the position, if this slice succeeds */
+    struct sr_live_pages pages;
+    struct sr_decryptor decryptor;
+    uint64_t until_bytes;
+    uint64_t until_ns;
+    uint64_t entries;
+    struct sr_buf events; /* the places of those in the checked pages, SR_LOG_EVENT_BYTES each */
+};
+
+/* The key is no secret: the numbers are authenticated. */
+static uint64_t hash_of(int64_t a, int64_t b, uint32_t c)
+{
+    static const uint8_t key[SR_SIPHASH_KEY_BYTES] = {0};
+    uint8_t bytes[20];
+
+    sr_put_u64(bytes, (uint64_t)a);
+    sr_put_u64(bytes + 8, (uint64_t)b);
+    sr_put_u32(bytes + 16, c);
+    return sr_siphash(key, (struct sr_bytes){bytes, sizeof(bytes)});
+}
+
+static uint64_t weight_of(const struct slice *slice, const struct sr_version *version)
+{
+    return version->mod_revision > slice->after.indexed
+               ? 0
+               : hash_of(version->mod_revision, 0, version->sub);
+}
+
+/* ---- Entries ---- */
+
+/* End the slice before @key if it has done its share, which is at least one entry. */
+static int visit_any(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    struct slice *slice = arg;
+
+    (void)value;
+    (void)err;
+    if (slice->entries++ == 0 || (slice->pages.file.read_bytes < slice->until_bytes &&
+                                  sr_clock_monotonic_ns() < slice->until_ns)) {
+        return SR_OK;
+    }
+    sr_check(key.size <= sizeof(slice->after.key));
+    memcpy(slice->after.key, key.data, key.size);
+    slice->after.key_size = (uint32_t)key.size;
+    return SR_AGAIN;
+}
+
+static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
+{
+    const struct slice *slice = arg;
+
+    return sr_key_compare(slice->lmdb->codec, a.data, a.size, b.data, b.size);
+}
+
+static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    struct slice *slice = arg;
+    MDB_val name = sr_lmdb_val(key);
+    MDB_val sealed = sr_lmdb_val(value);
+    struct sr_version version;
+    struct sr_bytes encrypted_name;
+    int64_t revision = 0;
+    int status = visit_any(slice, key, value, err);
+
+    if (status == SR_OK) {
+        status = sr_idx_key_parse(&name, &encrypted_name, &revision, err);
+    }
+    if (status == SR_OK) {
+        status = sr_header_open(&slice->decryptor, slice->pages.txn, encrypted_name, revision,
+                                &sealed, &version, err);
+    }
+    if (status == SR_OK) {
+        slice->after.balance += weight_of(slice, &version);
+    }
+    return status;
+}
+
+/* Only note the event: LMDB may read it when the pages of all its pieces, and of the entry behind
+ * them, are checked. So a slice never ends within an event. */
+static int visit_piece(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    struct slice *slice = arg;
+    struct sr_buf *events = &slice->events;
+
+    if (key.size < SR_LOG_EVENT_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "a key of %zu bytes", key.size);
+    }
+    if (events->size > 0 && memcmp(events->data + events->size - SR_LOG_EVENT_BYTES, key.data,
+                                   SR_LOG_EVENT_BYTES) == 0) {
+        return SR_OK;
+    }
+    int status = visit_any(slice, key, value, err);
+    if (status == SR_OK) {
+        sr_buf_append(events, key.data, SR_LOG_EVENT_BYTES);
+    }
+    return status;
+}
+
+/* Authenticate the events that were noted. @ret_last is the revision of the last one, if any. */
+static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *err)
+{
+    struct sr_event_reader reader = {.decryptor = &slice->decryptor};
+    struct sr_event event;
+    int status = mdb_cursor_open(slice->pages.txn, slice->lmdb->log, &reader.cursor);
+
+    if (status != 0) {
+        return sr_lmdb_failed(status, "read log", err);
+    }
+    for (size_t at = 0; status == SR_OK && at < slice->events.size; at += SR_LOG_EVENT_BYTES) {
+        int64_t revision = (int64_t)sr_get_u64(slice->events.data + at);
+        uint32_t sub = sr_get_u32(slice->events.data + at + 8);
+        status = sr_event_read(&reader, revision, sub, &event, err);
+        if (status == SR_OK && event.version.mod_revision == revision && event.version.sub == sub) {
+            slice->after.balance -= weight_of(slice, &event.version);
+            *ret_last = revision;
+        } else if (status == SR_OK || status == SR_NOT_FOUND) {
+            status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is not where it belongs",
+                                (long long)revision);
+        }
+    }
+    mdb_cursor_close(reader.cursor);
+    sr_event_reader_close(&reader);
+    return status;
+}
+
+/* ---- Tables ---- */
+
+/* The index comes first: only there can damage hide a key. Each slice checks `meta` and `epoch`. */
+static const struct table {
+    const char *name;
+    struct sr_pages_visitor visitor;
+} tables[] = {
+    {"idx", {.compare = compare_names, .entry = visit_header}},
+    {"log", {.compare = sr_page_compare_bytes, .entry = visit_piece}},
+    {"attached", {.compare = sr_page_compare_bytes, .entry = visit_any}},
+    {"lease", {.compare = sr_page_compare_bytes, .entry = visit_any}},
+    {"request", {.compare = sr_page_compare_bytes, .entry = visit_any}},
+};
+#define TABLES (sizeof(tables) / sizeof(tables[0]))
+
+/* Up to `indexed`, index and log change by compaction alone. After that the sums say nothing. */
+static int follow_state(struct slice *slice, struct sr_err *err)
+{
+    struct sr_scrub *scrub = &slice->after;
+    struct sr_compaction compaction;
+    struct sr_state state;
+    int64_t indexed = 0;
+    int status =
+        sr_state_read(&slice->decryptor, slice->pages.txn, &state, &compaction, &indexed, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    uint64_t now = hash_of(compaction.target, compaction.cursor_rev, compaction.cursor_sub);
+    if (scrub->table == 0 && scrub->key_size == 0) {
+        *scrub =
+            (struct sr_scrub){.revision = state.revision, .indexed = indexed, .compaction = now};
+    } else if (now != scrub->compaction || indexed < scrub->indexed) {
+        scrub->indexed = 0;
+        scrub->balance = 0;
+    }
+    return SR_OK;
+}
+
+static int walk_table(struct slice *slice, const struct sr_scrub *from, struct sr_err *err)
+{
+    const struct table *table = &tables[from->table];
+    struct sr_pages_visitor visitor = table->visitor;
+    struct sr_page_file *file = &slice->pages.file;
+    uint64_t before_bytes = file->read_bytes;
+    int64_t last = 0;
+
+    visitor.arg = slice;
+    visitor.from = (struct sr_bytes){from->key, from->key_size};
+    int walked = sr_page_tree_walk(file, &slice->pages.tree, &visitor, table->name, err);
+    if (walked != SR_OK && walked != SR_AGAIN) {
+        return walked;
+    }
+    int status = slice->events.size > 0 ? read_events(slice, &last, err) : SR_OK;
+    slice->after.done_bytes += file->read_bytes - before_bytes;
+    /* The log may grow faster than it is checked: do not run after its end. */
+    if (walked == SR_OK || last > slice->after.revision) {
+        slice->after.table++;
+        slice->after.key_size = 0;
+    }
+    return status;
+}
+
+/* Each slice reads the free list first. Where that is long, the slice does as much again of its
+ * real work, or a pass would hardly move. */
+static void set_share(struct slice *slice, uint64_t bytes_max, uint64_t began_ns)
+{
+    uint64_t spent_bytes = slice->pages.file.read_bytes;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    uint64_t spent_ns = now_ns - began_ns;
+
+    slice->until_bytes = spent_bytes + (spent_bytes > bytes_max ? spent_bytes : bytes_max);
+    slice->until_ns = now_ns + (spent_ns > SLICE_NS ? spent_ns : SLICE_NS);
+}
+
+int sr_scrub_slice(struct sr_store *store, struct sr_scrub *scrub, uint64_t bytes_max,
+                   uint64_t *ret_bytes, struct sr_err *err)
+{
+    sr_check(scrub->key_size <= sizeof(scrub->key));
+    if (scrub->table >= TABLES) {
+        *scrub = (struct sr_scrub){0};
+    }
+    struct slice slice = {.lmdb = &store->lmdb, .after = *scrub};
+    uint64_t began_ns = sr_clock_monotonic_ns();
+    int status = sr_live_pages_begin(&slice.pages, slice.lmdb, tables[scrub->table].name, err);
+
+    sr_decryptor_init(&slice.decryptor, slice.lmdb);
+    set_share(&slice, bytes_max, began_ns);
+    status = status == SR_OK ? follow_state(&slice, err) : status;
+    status = status == SR_OK ? walk_table(&slice, scrub, err) : status;
+    if (status == SR_OK && slice.after.table == TABLES && slice.after.balance != 0) {
+        status = sr_err_set(err, SR_CORRUPT, "index and log do not have the same versions");
+    }
+    *ret_bytes = slice.pages.file.read_bytes;
+    sr_buf_close(&slice.events);
+    sr_decryptor_close(&slice.decryptor);
+    sr_live_pages_end(&slice.pages);
+    if (status != SR_OK) {
+        (void)sr_err_prefix(err, "scrub of %s/data.mdb", store->dir);
+        return sr_store_fail(store, err);
+    }
+    *scrub = slice.after;
+    return scrub->table == TABLES ? SR_OK : SR_AGAIN;
+}
+
+int sr_scrub_all(struct sr_store *store, struct sr_err *err)
+{
+    struct sr_scrub scrub = {0};
+    uint64_t bytes = 0;
+    int status = SR_AGAIN;
+
+    while (status == SR_AGAIN) {
+        status = sr_scrub_slice(store, &scrub, ALL_SLICE_BYTES, &bytes, err);
+    }
+    return status;
+}
+
+void sr_scrub_report(struct sr_store *store, const struct sr_scrub *scrub, uint64_t bytes,
+                     uint64_t completed_ms)
+{
+    struct sr_store_metrics *metrics = &store->metrics;
+    uint64_t percent = 100;
+
+    if (scrub != NULL) {
+        percent = 100 * scrub->done_bytes / ((uint64_t)sr_gauge_read(&metrics->in_use_bytes) + 1);
+        percent = percent < 99 ? percent : 99;
+    }
+    sr_count(&metrics->scrub_bytes, bytes);
+    sr_gauge_set(&metrics->scrub_percent, (int64_t)percent);
+    sr_gauge_set(&metrics->scrub_completed_s, (int64_t)(completed_ms / 1000));
+}

@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A quick open and a scrub in the smallest slices find what the whole check finds, and more. In a
+ * store that is well they find nothing, whatever is written meanwhile.
+ */
+#include "tests/unit/storage/store_fixture.h"
+
+#include <fcntl.h>
+
+#include "storage/mvcc/record.h"
+#include "storage/mvcc/scrub.h"
+
+#define PAGE 4096
+#define KEYS 150
+
+static struct fixture fixture;
+static struct sr_err err;
+static uint64_t seed = 9;
+static int fd;
+
+static void change(unsigned number)
+{
+    static const uint8_t zeros[5000];
+    struct sr_bytes value = {zeros, number % 50 == 7 ? sizeof(zeros) : 20};
+    char key[16];
+
+    (void)snprintf(key, sizeof(key), "key/%03u", number % KEYS);
+    fixture_change(&fixture, 0, sr_bytes_of(key), number % 11 == 10 ? NULL : &value);
+    fixture_publish(&fixture);
+}
+
+static void close_store(void)
+{
+    sr_store_close(fixture.store);
+    fixture.store = NULL;
+}
+
+static int set_up(void **state)
+{
+    char path[128];
+
+    (void)state;
+    fixture_init(&fixture);
+    fixture.options.index_buffer_entries_max = 40;
+    fixture.options.check_bytes_max = 1;
+    fixture_open(&fixture);
+    for (unsigned i = 0; i < KEYS; i++) {
+        change(i);
+        fixture_flush(&fixture);
+    }
+    fixture_path(&fixture, "data.mdb", path);
+    fd = open(path, O_RDWR);
+    return fd < 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    close(fd);
+    fixture_close(&fixture);
+    return 0;
+}
+
+static int scrub_by_pages(void)
+{
+    struct sr_scrub scrub = {0};
+    uint64_t bytes = 0;
+    int status = SR_AGAIN;
+
+    while (status == SR_AGAIN || status == SR_LIMIT) {
+        status = sr_scrub_slice(fixture.store, &scrub, 1, &bytes, &err);
+    }
+    return status;
+}
+
+static bool opens(uint64_t check_bytes_max)
+{
+    close_store();
+    fixture.options.check_bytes_max = check_bytes_max;
+    return sr_store_open(&fixture.options, &fixture.store, &err) == SR_OK;
+}
+
+static void flip(off_t at, uint8_t bits)
+{
+    uint8_t byte = 0;
+
+    close_store();
+    assert_int_equal(pread(fd, &byte, 1, at), 1);
+    byte ^= bits;
+    assert_int_equal(pwrite(fd, &byte, 1, at), 1);
+}
+
+/* Only the counts in the list of tables escape a scrub. No answer depends on them. */
+static void what_the_whole_check_finds_is_found(void **state)
+{
+    off_t size = lseek(fd, 0, SEEK_END);
+    size_t later = 0;
+    size_t more = 0;
+
+    (void)state;
+    for (off_t at = 0; at < size;) {
+        uint8_t bits = (uint8_t)(1u << fixture_random(&seed) % 8);
+        flip(at, bits);
+        bool is_damage = !opens(0) && strstr(err.text, "entries instead of") == NULL;
+        if (opens(1)) {
+            int status = scrub_by_pages();
+            assert_int_equal(sr_store_failure(fixture.store, NULL), status);
+            if (is_damage && status == SR_OK) {
+                fail_msg("byte %ld of page %ld", (long)(at % PAGE), (long)(at / PAGE));
+            }
+            later += is_damage;
+            more += !is_damage && status != SR_OK;
+        }
+        flip(at, bits);
+        /* Closely where the header is, and where a branch has its nodes. */
+        at += 1 + (off_t)(fixture_random(&seed) % ((at + 250) % PAGE < 280 ? 24 : 400));
+    }
+    print_message("%zu found by the scrub instead, %zu by it alone\n", later, more);
+    assert_true(later > 20 && more > 20);
+}
+
+static void a_file_that_was_cut_does_not_open(void **state)
+{
+    (void)state;
+    for (off_t size = lseek(fd, 0, SEEK_END); size > 0; size -= PAGE) {
+        close_store();
+        assert_int_equal(ftruncate(fd, size), 0);
+        assert_int_equal(opens(0), opens(1));
+    }
+}
+
+/* As after a write that the disk has lost: every page is well in itself. */
+static void a_version_that_the_index_lacks_is_found(void **state)
+{
+    struct sr_lmdb *lmdb = &fixture.store->lmdb;
+    MDB_cursor *cursor;
+    MDB_txn *txn;
+    MDB_val key;
+    MDB_val value;
+
+    (void)state;
+    fixture_ok(scrub_by_pages(), &err);
+    assert_int_equal(mdb_txn_begin(lmdb->env, NULL, 0, &txn), 0);
+    assert_int_equal(mdb_cursor_open(txn, lmdb->idx, &cursor), 0);
+    assert_int_equal(mdb_cursor_get(cursor, &key, &value, MDB_FIRST), 0);
+    assert_int_equal(mdb_cursor_del(cursor, 0), 0);
+    assert_int_equal(mdb_txn_commit(txn), 0);
+    assert_int_equal(scrub_by_pages(), SR_CORRUPT);
+    assert_non_null(strstr(err.text, "index and log"));
+}
+
+static void work(unsigned compact_one_in)
+{
+    for (int i = 0; i < 3; i++) {
+        change((unsigned)fixture_random(&seed));
+    }
+    if (fixture_random(&seed) % compact_one_in == 0) {
+        fixture_compact(&fixture, fixture.store->apply.revision - 2);
+    }
+    fixture_flush(&fixture);
+}
+
+static void a_pass_goes_on_through_writes_and_starts(void **state)
+{
+    size_t compared = 0;
+    uint64_t bytes = 0;
+
+    (void)state;
+    for (int pass = 0; pass < 30; pass++) {
+        struct sr_scrub scrub = {0};
+        int status;
+        while ((status = sr_scrub_slice(fixture.store, &scrub, 1, &bytes, &err)) == SR_AGAIN) {
+            work(30);
+            if (fixture_random(&seed) % 20 == 0) {
+                fixture_reopen(&fixture);
+            }
+        }
+        fixture_ok(status, &err);
+        compared += scrub.indexed > 0;
+    }
+    assert_in_range(compared, 1, 29);
+}
+
+static void *scrub_until(void *stop)
+{
+    while (scrub_by_pages() == SR_OK && !atomic_load((atomic_bool *)stop)) {
+    }
+    return NULL;
+}
+
+static void commits_during_a_slice_are_no_damage(void **state)
+{
+    atomic_bool stop = false;
+    pthread_t thread;
+
+    (void)state;
+    assert_int_equal(pthread_create(&thread, NULL, scrub_until, &stop), 0);
+    for (int i = 0; i < 1000; i++) {
+        work(100);
+    }
+    atomic_store(&stop, true);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    fixture_ok(sr_store_failure(fixture.store, &err), &err);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(what_the_whole_check_finds_is_found, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_file_that_was_cut_does_not_open, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_version_that_the_index_lacks_is_found, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_pass_goes_on_through_writes_and_starts, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(commits_during_a_slice_are_no_damage, set_up, tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
