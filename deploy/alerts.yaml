@@ -106,6 +106,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.member }} of {{ $labels.cluster }} has not answered for {{ $value | humanizeDuration }}"
           description: "The node waits for it and takes no writes; the others go on while they are a majority."
+      - alert: StrongroomScrubOverdue
+        expr: (time() - strongroom_scrub_completed_timestamp_seconds) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
+        for: 2d # a new node has so long for its first pass
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.member }} of {{ $labels.cluster }} has not checked all of its data for a week, or never"
+          description: "Damage would go unnoticed. Raise storage.scrub_bytes_per_second, or lower storage.scrub_interval_ms."
       - alert: StrongroomCertificateEnds
         expr: strongroom_certificate_days_left * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 30
         labels: {severity: ticket}

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "client/cli/output.h"
+#include "storage/backup/rfc3339.h"
 
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
 {
@@ -185,6 +186,17 @@ void members_print_table(const Members *members)
     output_table_close(&table);
 }
 
+static void print_scrub(const char *name, const Strongroom__V1__Scrub *scrub)
+{
+    char date[SR_RFC3339_CHARS];
+    printf("last scrub        %s: %s", name,
+           scrub->completed_ms == 0 ? "none yet" : sr_rfc3339_text(scrub->completed_ms, date));
+    if (scrub->percent < 100) {
+        printf("; one runs, at %u%%", scrub->percent);
+    }
+    puts("");
+}
+
 void members_print_summary(const Members *members)
 {
     const Member *leader = members_by_id(members, members->leader);
@@ -210,6 +222,9 @@ void members_print_summary(const Members *members)
     }
     const Member *answered =
         members->header == NULL ? NULL : members_by_id(members, members->header->member_id);
+    if (members->scrub != NULL) {
+        print_scrub(answered == NULL ? "?" : member_name(answered), members->scrub);
+    }
     for (size_t i = 0; i < members->n_warnings; i++) {
         printf("warning           %s: %s\n", answered == NULL ? "?" : member_name(answered),
                members->warnings[i]);
@@ -269,6 +284,12 @@ void members_print_json(const Members *members)
     sr_json_number(&json, "progress_age_ms", members->progress_age_ms);
     sr_json_number(&json, "feature_level", members->feature_level);
     sr_json_number(&json, "epoch", members->epoch);
+    if (members->scrub != NULL) {
+        sr_json_begin(&json, "scrub", '{');
+        sr_json_number(&json, "percent", members->scrub->percent);
+        sr_json_number(&json, "completed_ms", members->scrub->completed_ms);
+        sr_json_end(&json, '}');
+    }
     sr_json_begin(&json, "members", '[');
     for (size_t i = 0; i < members->n_members; i++) {
         print_member(&json, members->members[i]);

@@ -88,6 +88,20 @@ static void put_fetching(struct sr_json *json, const struct sr_admin_options *no
     sr_json_end(json, '}');
 }
 
+static void put_scrub(struct sr_json *json, const struct sr_store_metrics *metrics)
+{
+    int64_t completed_s = sr_gauge_read(&metrics->scrub_completed_s);
+    sr_json_line(json, " ");
+    sr_json_begin(json, "scrub", '{');
+    sr_json_integer(json, "percent", sr_gauge_read(&metrics->scrub_percent));
+    if (completed_s == 0) {
+        sr_json_null(json, "completed_ms");
+    } else {
+        sr_json_integer(json, "completed_ms", completed_s * 1000);
+    }
+    sr_json_end(json, '}');
+}
+
 static void put_consensus(struct sr_json *json, const struct sr_consensus_info *info)
 {
     static const char *const roles[] = {
@@ -146,6 +160,7 @@ void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page)
     sr_json_begin(&json, NULL, '{');
     put_node(&json, node, &view);
     put_cluster(&json, &view);
+    put_scrub(&json, sr_store_metrics(node->store));
     put_fetching(&json, node);
     put_members(&json, &view);
     put_alarms(&json, &view);

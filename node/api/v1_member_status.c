@@ -128,6 +128,15 @@ static void add_progress(struct view *view, const struct sr_service *service,
     }
 }
 
+static Strongroom__V1__Scrub scrub_of(const struct sr_store *store)
+{
+    const struct sr_store_metrics *metrics = sr_store_metrics(store);
+    Strongroom__V1__Scrub scrub = STRONGROOM__V1__SCRUB__INIT;
+    scrub.percent = (uint32_t)sr_gauge_read(&metrics->scrub_percent);
+    scrub.completed_ms = (uint64_t)sr_gauge_read(&metrics->scrub_completed_s) * 1000;
+    return scrub;
+}
+
 void service_member_status(struct sr_service *service, struct sr_call *call,
                            ProtobufCMessage *message)
 {
@@ -137,6 +146,8 @@ void service_member_status(struct sr_service *service, struct sr_call *call,
     sr_consensus_info(context->consensus, &info);
     Strongroom__ClusterRecord *record = service_record(service);
     struct view view = {.response = STRONGROOM__V1__MEMBER_STATUS_RESPONSE__INIT};
+    Strongroom__V1__Scrub scrub = scrub_of(context->store);
+    view.response.scrub = &scrub;
     view.response.leader = info.leader;
     view.response.epoch = record->epoch;
     view.response.feature_level =
