@@ -147,6 +147,14 @@ storage:
   # And how many entries at most, 0 (no bound) to 1,000,000,000. Whichever comes first; a member that
   # was away for longer takes an image of the state instead.
   log_keep_entries: 2000000
+  # A start checks all pages of a database up to this size, and so much of the log; up to 1 TiB. Beyond,
+  # it checks what it needs and leaves the rest to the scrub. 0: always all, seconds for each gigabyte.
+  start_check_bytes: 67108864
+  # The scrub reads and authenticates the database and the log in the background. How fast at most,
+  # 64 KiB to 4 GiB: by default 30 GB an hour.
+  scrub_bytes_per_second: 8388608
+  # From the end of one pass to the beginning of the next, 100 ms to a year.
+  scrub_interval_ms: 86400000
 
 # How users log in, once authentication is on (docs/operations/users.md). All nodes follow the rules
 # of the one that leads: give all of them the same values.

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "node/cluster/join.h"
+#include "node/datadir/suspect.h"
 #include "node/net/descriptors.h"
 #include "node/node.h"
 
@@ -37,6 +38,7 @@ enum {
 
 static struct sr_node *running; /* for the signal handler; NULL while no node runs */
 static volatile sig_atomic_t is_stop_asked;
+static const char *volatile data_dir; /* for the handlers of crashes; NULL while none is in use */
 
 static void on_signal(int number)
 {
@@ -44,6 +46,15 @@ static void on_signal(int number)
     is_stop_asked = 1;
     if (running != NULL) {
         sr_node_ask_stop(running);
+    }
+}
+
+/* Let the next start check all data. */
+static void suspect_data(void)
+{
+    const char *dir = data_dir;
+    if (dir != NULL) {
+        sr_suspect_mark(dir);
     }
 }
 
@@ -57,6 +68,7 @@ static void on_lost_page(int number)
         "this node again\" exit_code=5\n";
     (void)number;
     sr_log_last_words(text, sizeof(text) - 1);
+    suspect_data();
     _exit(EXIT_DISK);
 }
 
@@ -75,13 +87,23 @@ static void on_crash(int number)
         "level=fatal part=node msg=\"crashed\" reason=\"invalid memory access: a bug, or pages of "
         "the database that changed under it\" advice=\"the next start checks the database\"\n";
     sr_log_last_words(text, sizeof(text) - 1);
+    suspect_data();
     raise(number); /* SA_RESETHAND has set the default action */
+}
+
+/* Damage may also break one of LMDB's assertions. */
+static void on_abort(int number)
+{
+    suspect_data();
+    raise(number);
 }
 
 static void handle_crashes(void)
 {
     struct sigaction crash = {.sa_handler = on_crash, .sa_flags = SA_RESETHAND | SA_NODEFER};
     sr_check(sigaction(SIGSEGV, &crash, NULL) == 0);
+    crash.sa_handler = on_abort;
+    sr_check(sigaction(SIGABRT, &crash, NULL) == 0);
 }
 #endif
 
@@ -300,7 +322,9 @@ int main(int argc, char **argv)
         sr_log_init(config->log.level, config->log.format, config->name);
         sr_log_start();
         sr_clock_watch();
+        data_dir = config->data_dir;
         code = run_node(config);
+        data_dir = NULL;
         sr_log_finish();
     }
     sr_config_free(config);

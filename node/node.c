@@ -25,6 +25,7 @@
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
 #include "node/datadir/datadir.h"
+#include "node/datadir/suspect.h"
 #include "node/net/descriptors.h"
 #include "node/node_internal.h"
 #include "node/snapshot/snapshots.h"
@@ -163,6 +164,19 @@ static void start_controller(struct sr_node *node)
     node->controller = sr_controller_loop_start(&options);
 }
 
+static void start_scrubber(struct sr_node *node)
+{
+    struct sr_scrubber_options options = {
+        .config = node->config,
+        .state_dir = node->dir.state_path,
+        .store = node->store,
+        .log = node->log,
+        .on_failure = on_failure,
+        .arg = node,
+    };
+    node->scrubber = sr_scrubber_start(&options);
+}
+
 static int start_admin(struct sr_node *node, struct sr_err *err)
 {
     const struct sr_config *config = node->config;
@@ -206,6 +220,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
         return status;
     }
     start_controller(node);
+    start_scrubber(node);
     sr_backups_start(node->backups, node->consensus);
     sr_node_start_services(node, loop_origins);
     status = start_admin(node, err);
@@ -244,6 +259,9 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
     }
     if (atomic_load(&node->failure) == FAILURE_KNOWN) {
         *err = node->failed;
+        if (err->status == SR_CORRUPT) {
+            sr_suspect_mark(node->config->data_dir);
+        }
         sr_leave_remember(&node->dir, node->store, err);
         return err->status;
     }
@@ -290,6 +308,7 @@ void sr_node_stop(struct sr_node *node)
     if (node->consensus != NULL) {
         sr_consensus_stop(node->consensus);
     }
+    sr_scrubber_stop(node->scrubber);
     sr_join_server_free(node->join_server);
     sr_proposer_free(node->proposer);
     sr_backups_free(node->backups);

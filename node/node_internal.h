@@ -16,6 +16,7 @@
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
 #include "node/datadir/datadir.h"
+#include "node/datadir/scrubber.h"
 #include "node/node.h"
 #include "node/snapshot/snapshots.h"
 
@@ -36,6 +37,7 @@ struct sr_node {
     struct sr_controller_loop *controller;
     struct sr_snapshots *snapshots;
     struct sr_backups *backups;
+    struct sr_scrubber *scrubber;
     struct sr_initial_members initial_members;
     struct sr_probes *probes;
     struct sr_passwords *passwords;

@@ -7,8 +7,11 @@
 
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/datadir/install.h"
+#include "node/datadir/scrub_file.h"
+#include "node/datadir/suspect.h"
 #include "proto/level.h"
 #include "storage/state/backups.h"
 #include "storage/state/cluster.h"
@@ -29,15 +32,35 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
                       level, needed);
 }
 
+/* The opens have checked all pages and all segments. That leaves the records. */
+static int clear_suspicion(const struct sr_config *config, const struct sr_datadir *dir,
+                           struct sr_store *store, struct sr_err *err)
+{
+    int status = sr_scrub_all(store, err);
+    if (status == SR_OK) {
+        struct sr_scrub_progress progress = {.completed_ms = sr_clock_wall_ms()};
+        sr_scrub_file_write(dir->state_path, &progress);
+        sr_suspect_clear(config->data_dir);
+    }
+    return status;
+}
+
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err)
 {
+    bool suspect = sr_suspect_is_marked(config->data_dir);
+    uint64_t check_bytes_max = suspect ? 0 : config->storage.start_check_bytes;
+    if (suspect) {
+        sr_log(SR_LOG_WARN, "node", "the start checks all data",
+               "reason=\"state/suspect is there: the node has met damage, or has crashed\"");
+    }
     struct sr_store_options store = {
         .dir = dir->state_path,
         .keyring = dir->keyring,
         .cluster_id = dir->cluster_id,
         .member_id = dir->member_id,
         .must_exist = dir->started,
+        .check_bytes_max = check_bytes_max,
         .map_bytes = config->storage.map_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
         .index_buffer_entries_max = config->storage.unindexed_entries,
@@ -51,6 +74,7 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
         .cluster_id = dir->cluster_id,
         .member_id = dir->member_id,
         .segment_bytes = config->storage.log_segment_bytes,
+        .check_bytes_max = check_bytes_max,
     };
     struct sr_install_options installation = {.store = store, .log = log};
     int status = sr_install(dir, &installation, err);
@@ -73,5 +97,5 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
            " dropped_tail_bytes=%" PRIu64,
            sr_store_revision(ret->store), sr_store_durable_index(ret->store),
            ret->log_state.first_index, ret->log_state.last_index, ret->log_state.dropped_bytes);
-    return SR_OK;
+    return suspect ? clear_suspicion(config, dir, ret->store, err) : SR_OK;
 }

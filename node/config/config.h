@@ -89,6 +89,9 @@ struct sr_config {
         uint64_t log_segment_bytes;      /* default 16 MiB */
         uint64_t log_keep_bytes;         /* default 1 GiB */
         uint64_t log_keep_entries;       /* default 2,000,000; 0: no bound */
+        uint64_t start_check_bytes;      /* default 64 MiB; 0: a start checks everything */
+        uint64_t scrub_bytes_per_second; /* default 8 MiB */
+        uint64_t scrub_interval_ms;      /* default a day */
     } storage;
     struct {
         unsigned password_length;  /* default 0: any password will do */

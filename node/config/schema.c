@@ -111,6 +111,9 @@ static const cyaml_schema_field_t storage_fields[] = {
     CYAML_FIELD_UINT("log_segment_bytes", IF_GIVEN, STORAGE, log_segment_bytes),
     CYAML_FIELD_UINT("log_keep_bytes", IF_GIVEN, STORAGE, log_keep_bytes),
     CYAML_FIELD_UINT("log_keep_entries", IF_GIVEN, STORAGE, log_keep_entries),
+    CYAML_FIELD_UINT("start_check_bytes", IF_GIVEN, STORAGE, start_check_bytes),
+    CYAML_FIELD_UINT("scrub_bytes_per_second", IF_GIVEN, STORAGE, scrub_bytes_per_second),
+    CYAML_FIELD_UINT("scrub_interval_ms", IF_GIVEN, STORAGE, scrub_interval_ms),
     CYAML_FIELD_END};
 
 static const cyaml_schema_field_t login_fields[] = {

@@ -144,7 +144,7 @@ def test_a_damaged_file_at_start(filled, kind):
 
 def flip_in_leaves(path, chooser, count):
     """Bits in the later part of leaves with names and records. (What a branch says, or the list of
-    tables, is believed until the next start: decision 0016.)"""
+    tables, is believed until the next scrub: decision 0050.)"""
     size = path.stat().st_size
     with open(path, "r+b", buffering=0) as file:
         for _ in range(count):

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The thread takes a step, and rests for as long as its bytes take at the configured rate.
+ *
+ *   waits ──due──► slices of the store ──► segments of the log, newest first ──► waits
+ */
+#include "node/datadir/scrubber.h"
+
+#include <inttypes.h>
+#include <sys/resource.h>
+#include <time.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "node/datadir/scrub_file.h"
+#include "node/datadir/suspect.h"
+
+#define NICE            10
+#define NS_PER_MS       UINT64_C(1000000)
+#define NS_PER_S        (1000 * NS_PER_MS)
+#define SLICE_BYTES_MAX (UINT64_C(1) << 20)
+#define NOTE_EVERY_NS   (10 * NS_PER_S)
+#define RETRY_NS        (100 * NS_PER_MS)
+/* How often to look whether a pass is due. A node that has just started catches up meanwhile. */
+#define LOOK_EVERY_MS UINT64_C(60000)
+
+struct sr_scrubber {
+    struct sr_scrubber_options options;
+    struct sr_scrub_progress progress;
+    pthread_t thread;
+    pthread_mutex_t mutex;
+    pthread_cond_t wake;
+    bool stopping; /* under the mutex */
+};
+
+/* False: the thread is to end. */
+static bool rest_until(struct sr_scrubber *scrubber, uint64_t until_ns)
+{
+    pthread_mutex_lock(&scrubber->mutex);
+    while (!scrubber->stopping && sr_clock_wait(&scrubber->wake, &scrubber->mutex, until_ns)) {
+    }
+    bool goes_on = !scrubber->stopping;
+    pthread_mutex_unlock(&scrubber->mutex);
+    return goes_on;
+}
+
+static void report(struct sr_scrubber *scrubber, uint64_t bytes)
+{
+    const struct sr_scrub_progress *progress = &scrubber->progress;
+    sr_scrub_report(scrubber->options.store, progress->runs ? &progress->store : NULL, bytes,
+                    progress->completed_ms);
+}
+
+/* A date in the future is due too: a clock that was wrong once must not put off the next pass. */
+static bool wait_until_due(struct sr_scrubber *scrubber)
+{
+    struct sr_scrub_progress *progress = &scrubber->progress;
+    uint64_t interval_ms = scrubber->options.config->storage.scrub_interval_ms;
+    uint64_t look_ms = interval_ms < LOOK_EVERY_MS ? interval_ms : LOOK_EVERY_MS;
+    while (!progress->runs && rest_until(scrubber, sr_clock_monotonic_ns() + look_ms * NS_PER_MS)) {
+        uint64_t now_ms = sr_clock_wall_ms();
+        progress->runs =
+            now_ms < progress->completed_ms || now_ms - progress->completed_ms >= interval_ms;
+    }
+    return progress->runs;
+}
+
+/* Check a slice or a segment. SR_NOT_FOUND: nothing is left. */
+static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err *err)
+{
+    const struct sr_scrubber_options *options = &scrubber->options;
+    struct sr_scrub_progress *progress = &scrubber->progress;
+    if (progress->log_below != 0) {
+        int status = sr_raftlog_scrub(options->log, progress->log_below, &progress->log_below,
+                                      ret_bytes, err);
+        return status == SR_OK || status == SR_NOT_FOUND
+                   ? status
+                   : sr_err_prefix(err, "scrub of the raft log");
+    }
+    uint64_t share = options->config->storage.scrub_bytes_per_second / 8;
+    int status = sr_scrub_slice(options->store, &progress->store,
+                                share < SLICE_BYTES_MAX ? share : SLICE_BYTES_MAX, ret_bytes, err);
+    if (status == SR_OK) {
+        progress->log_below = UINT64_MAX;
+    }
+    return status == SR_AGAIN ? SR_OK : status;
+}
+
+/* Go on with the pass. SR_OK: it is complete. SR_AGAIN: the thread is to end. */
+static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
+{
+    uint64_t rate = scrubber->options.config->storage.scrub_bytes_per_second;
+    uint64_t note_ns = 0;
+    uint64_t next_ns = 0;
+    while (rest_until(scrubber, next_ns)) {
+        uint64_t began_ns = sr_clock_monotonic_ns();
+        uint64_t bytes = 0;
+        int status = step(scrubber, &bytes, err);
+        bool later = status == SR_LIMIT || status == SR_NO_SPACE; /* memory, descriptors */
+        if (status != SR_OK && !later) {
+            return status == SR_NOT_FOUND ? SR_OK : status;
+        }
+        if (began_ns >= note_ns) {
+            sr_scrub_file_write(scrubber->options.state_dir, &scrubber->progress);
+            note_ns = began_ns + NOTE_EVERY_NS;
+        }
+        report(scrubber, bytes);
+        next_ns = began_ns + (later ? RETRY_NS : bytes * NS_PER_S / rate);
+    }
+    return SR_AGAIN;
+}
+
+static void *run(void *arg)
+{
+    struct sr_scrubber *scrubber = arg;
+    const struct sr_scrubber_options *options = &scrubber->options;
+    struct sr_scrub_progress *progress = &scrubber->progress;
+    struct sr_err err = {0};
+    int status = SR_OK;
+
+    (void)pthread_setname_np(pthread_self(), "sr-scrub");
+    /* Not sr_background_thread: in the disk's idle class a read may wait for seconds, and the
+     * database grows while a slice waits. */
+    (void)setpriority(PRIO_PROCESS, 0, NICE);
+    while (status == SR_OK && wait_until_due(scrubber)) {
+        status = run_pass(scrubber, &err);
+        if (status == SR_OK) {
+            sr_log(SR_LOG_INFO, "scrub", "found no damage",
+                   "database_bytes=%" PRIu64 " compared_to_revision=%" PRId64,
+                   progress->store.done_bytes, progress->store.indexed);
+            *progress = (struct sr_scrub_progress){.completed_ms = sr_clock_wall_ms()};
+        } else if (status != SR_AGAIN) {
+            sr_suspect_mark(options->config->data_dir);
+            options->on_failure(options->arg, &err);
+        }
+        sr_scrub_file_write(options->state_dir, progress);
+        report(scrubber, 0);
+    }
+    return NULL;
+}
+
+struct sr_scrubber *sr_scrubber_start(const struct sr_scrubber_options *options)
+{
+    struct sr_scrubber *scrubber = sr_zalloc(sizeof(*scrubber));
+    pthread_condattr_t monotonic;
+
+    scrubber->options = *options;
+    sr_scrub_file_read(options->state_dir, &scrubber->progress);
+    report(scrubber, 0);
+    sr_check(pthread_mutex_init(&scrubber->mutex, NULL) == 0);
+    sr_check(pthread_condattr_init(&monotonic) == 0);
+    sr_check(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
+    sr_check(pthread_cond_init(&scrubber->wake, &monotonic) == 0);
+    pthread_condattr_destroy(&monotonic);
+    sr_check(pthread_create(&scrubber->thread, NULL, run, scrubber) == 0);
+    return scrubber;
+}
+
+void sr_scrubber_stop(struct sr_scrubber *scrubber)
+{
+    if (scrubber == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&scrubber->mutex);
+    scrubber->stopping = true;
+    pthread_cond_signal(&scrubber->wake);
+    pthread_mutex_unlock(&scrubber->mutex);
+    sr_check(pthread_join(scrubber->thread, NULL) == 0);
+    pthread_cond_destroy(&scrubber->wake);
+    pthread_mutex_destroy(&scrubber->mutex);
+    sr_free(scrubber);
+}
