@@ -52,7 +52,8 @@ struct load_options {
     unsigned connections;
     uint64_t keys; /* or leases */
     uint64_t first_key;
-    unsigned per_call; /* watchers, or renewals on their way */
+    bool scatter;      /* the order of the keys has nothing to do with their numbers */
+    unsigned per_call; /* watchers, renewals on their way, or puts of a fill */
     const char *token; /* NULL: none */
     unsigned value_bytes;
     double seconds; /* fill: until all keys are written */

@@ -68,11 +68,22 @@ static void put_number(struct sr_buf *out, unsigned field, uint64_t value)
     put_varint(out, value);
 }
 
+/* A permutation of the numbers of 43 bits, which have 13 digits at most. 0 stays 0. */
+static uint64_t scattered(uint64_t number)
+{
+    for (unsigned round = 0; round < 3; round++) {
+        number = (number * UINT64_C(0x9e3779b97f4a7c15)) & ((UINT64_C(1) << 43) - 1);
+        number ^= number >> 21;
+    }
+    return number;
+}
+
 static void put_key(struct sr_buf *out, unsigned field, uint64_t key)
 {
     char name[KEY_BYTES + 8];
+    uint64_t number = ops.options->first_key + key;
     snprintf(name, sizeof(name), "/bench/key-%013llu",
-             (unsigned long long)(ops.options->first_key + key));
+             (unsigned long long)(ops.options->scatter ? scattered(number) : number));
     put_bytes(out, field, name, KEY_BYTES);
 }
 
@@ -101,20 +112,45 @@ static void end(struct load_request *request)
     end_message(&request->message, 5);
 }
 
-static void make_put(struct load_request *request, uint64_t key)
+static void put_value(struct sr_buf *out)
 {
-    begin(request, "/etcdserverpb.KV/Put", key);
     size_t offset = next_random() % (POOL_BYTES - ops.options->value_bytes);
     if (ops.options->op == LOAD_FILL) {
         /* What came before would compress, and an archive be smaller than it says. */
         randomize(ops.pool + offset, ops.options->value_bytes);
     }
-    put_bytes(&request->message, 2, ops.pool + offset, ops.options->value_bytes);
+    put_bytes(out, 2, ops.pool + offset, ops.options->value_bytes);
+}
+
+static void make_put(struct load_request *request, uint64_t key)
+{
+    begin(request, "/etcdserverpb.KV/Put", key);
+    put_value(&request->message);
     if (ops.options->op != LOAD_FILL && ops.options->value_bytes >= 8) { /* for who watches */
         sr_put_u64(request->message.data + request->message.size - 8, sr_clock_monotonic_ns());
     }
     request->is_get = false;
     end(request);
+}
+
+/* The next keys of a fill, in one transaction. */
+static void make_puts(struct load_request *request)
+{
+    struct sr_buf put = {0};
+    struct sr_buf operation = {0};
+    request->path = "/etcdserverpb.KV/Txn";
+    (void)begin_message(&request->message);
+    for (unsigned i = 0; i < ops.options->per_call && ops.filled < ops.options->keys; i++) {
+        sr_buf_clear(&put);
+        sr_buf_clear(&operation);
+        put_key(&put, 1, ops.filled++);
+        put_value(&put);
+        put_bytes(&operation, 2, put.data, put.size);                    /* request_put */
+        put_bytes(&request->message, 2, operation.data, operation.size); /* success */
+    }
+    end(request);
+    sr_buf_close(&put);
+    sr_buf_close(&operation);
 }
 
 static void make_get(struct load_request *request, uint64_t key, bool serializable)
@@ -180,7 +216,11 @@ bool load_next_request(struct load_request *request)
         if (ops.filled == ops.options->keys) {
             return false;
         }
-        make_put(request, ops.filled++);
+        if (ops.options->per_call > 1) {
+            make_puts(request);
+        } else {
+            make_put(request, ops.filled++);
+        }
         return true;
     case LOAD_PUT:
         make_put(request, key);

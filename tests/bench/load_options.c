@@ -31,7 +31,9 @@ static void print_help(void)
         "                               each timed from its put. SIGTERM ends it early\n"
         "  --op grant|renew             grant --keys leases; renew them, a stream for each client\n"
         "  --op stream                  read all keys once by RangeStream. Calls are keys\n"
-        "  --per-call N                 watchers of a client, or its renewals on their way\n"
+        "  --per-call N                 watchers of a client, or its renewals on their way;\n"
+        "                               fill: puts in one transaction\n"
+        "  --scatter                    name keys by a fixed permutation of their numbers\n"
         "  --first-key N                where the key space begins\n"
         "  --clients N                  calls open at a time\n"
         "  --connections N              default: the smaller of clients and 16\n"
@@ -54,7 +56,7 @@ void load_parse(int argc, char **argv, struct load_options *options)
         {"connections", 1, NULL, 'm'}, {"keys", 1, NULL, 'K'},     {"value-bytes", 1, NULL, 'v'},
         {"seconds", 1, NULL, 's'},     {"seed", 1, NULL, 'S'},     {"survive", 0, NULL, 'u'},
         {"rate", 1, NULL, 'r'},        {"per-call", 1, NULL, 'p'}, {"first-key", 1, NULL, 'f'},
-        {"help", 0, NULL, 'h'},        {NULL, 0, NULL, 0}};
+        {"scatter", 0, NULL, 'x'},     {"help", 0, NULL, 'h'},     {NULL, 0, NULL, 0}};
     options->token = getenv("STRONGROOM_TOKEN");
     int option = 0;
     while ((option = getopt_long(argc, argv, "", names, NULL)) != -1) {
@@ -103,6 +105,9 @@ void load_parse(int argc, char **argv, struct load_options *options)
             break;
         case 'u':
             options->survive = true;
+            break;
+        case 'x':
+            options->scatter = true;
             break;
         case 'h':
             print_help();

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The two clusters that are compared: three nodes each, on this machine, one frozen while the
-other is measured.
+"""The clusters that are compared: three nodes each, on this machine, the others frozen while one
+is measured.
 
-Both get certificates of the same kind from `strongroom pki`, require client certificates, use TLS
+All get certificates of the same kind from `strongroom pki`, require client certificates, use TLS
 between the nodes, and keep their data in the same file system.
 """
 
@@ -13,17 +13,35 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build" / "release"
 LOAD = BUILD / "tests" / "bench" / "strongroom-load"
 TOOL = BUILD / "client" / "strongroom"
+NEWEST_ETCD = BUILD / "tests" / "peers" / "etcd"
 NODES = 3
+FILL_PIECE = 500000
 
 
 def run(*command, **options):
     return subprocess.run([str(part) for part in command], check=True, text=True, **options)
+
+
+def say(text):
+    print(text, file=sys.stderr, flush=True)
+
+
+def read_into_cache(path):
+    piece = bytearray(1 << 20)
+    with open(path, "rb", buffering=0) as file:
+        while file.readinto(piece):
+            pass
+
+
+def disk_bytes(*paths):
+    return sum(path.stat().st_blocks * 512 for path in paths)
 
 
 class Usage:
@@ -45,10 +63,8 @@ class Usage:
         device = os.stat(directory).st_dev
         disk = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
         total = Usage(written_bytes=int(disk.read_text().split()[6]) * 512)
-        ticks = os.sysconf("SC_CLK_TCK")
         for pid in pids:
-            fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()
-            total.cpu_s += (int(fields[11]) + int(fields[12])) / ticks
+            total.cpu_s += time.clock_gettime(~pid << 3 | 2)  # as clock_getcpuclockid(3) makes it
         return total
 
 
@@ -80,12 +96,28 @@ class Cluster:
         for pid in self.pids():
             os.kill(pid, signal.SIGSTOP)
 
-    def thaw(self):
+    def thaw(self, wait_s=1):
         for pid in self.pids():
             os.kill(pid, signal.SIGCONT)
-        time.sleep(1)  # there may be an election
+        time.sleep(wait_s)  # there may be an election
         for endpoint in self.endpoints:
             self.wait_until_serving(endpoint)
+
+    def databases(self):
+        """The database file of each node."""
+        raise NotImplementedError
+
+    def warm(self):
+        for path in self.databases():
+            read_into_cache(path)
+
+    def restart_seconds(self, i):
+        """Kill node @i; how long from its start until it serves again."""
+        self.kill_node(i)
+        started = time.monotonic()
+        self.start_node(i)
+        self.wait_until_serving(self.endpoints[i - 1], within_s=1800)
+        return time.monotonic() - started
 
     def etcdctl(self, *arguments, endpoints=None, timeout=10):
         environment = {name: value for name, value in os.environ.items()
@@ -105,6 +137,27 @@ class Cluster:
     def load(self, *arguments, endpoints=None, env=None):
         return subprocess.run(self.load_command(*arguments, endpoints=endpoints), env=env,
                               text=True, capture_output=True, check=False)
+
+    def measure(self, op, clients, keys, seconds, *more, endpoints=None):
+        """What the load program says. Some calls may have failed, but not all."""
+        done = self.load("--op", op, "--clients", clients, "--keys", keys, "--seconds", seconds,
+                         "--seed", time.monotonic_ns(), *more, endpoints=endpoints)
+        if not done.stdout or json.loads(done.stdout)["calls"] == 0:
+            raise RuntimeError(f"{self.name}: {op} with {clients} clients: {done.stderr}")
+        if done.stderr:
+            say(f"{self.name}: {done.stderr.strip()}")
+        return json.loads(done.stdout)
+
+    def fill(self, first, end, *more, per_call=100, clients=16):
+        """The keys from @first to before @end. A piece in which a call fails is written again."""
+        for at in range(first, end, FILL_PIECE):
+            for _ in range(3):
+                if self.measure("fill", clients, min(FILL_PIECE, end - at), 0, "--first-key", at,
+                                "--per-call", per_call, *more,
+                                endpoints=self.leader_first()[:1])["errors"] == 0:
+                    break
+            else:
+                raise RuntimeError(f"{self.name}: the keys from {at:,} on cannot be written")
 
     def wait_until_serving(self, endpoint, within_s=300, has_keys=True):
         """Until a linearizable read through @endpoint succeeds. (etcdctl would wait for a second
@@ -190,15 +243,8 @@ class Etcd(Cluster):
     def pids(self):
         return [process.pid for process in self.processes.values()]
 
-    def restart_seconds(self):
-        """Kill the last node that does not lead; how long until it serves again."""
-        endpoint = self.leader_first()[-1]
-        i = self.endpoints.index(endpoint) + 1
-        self.kill_node(i)
-        started = time.monotonic()
-        self.start_node(i)
-        self.wait_until_serving(endpoint)
-        return time.monotonic() - started
+    def databases(self):
+        return [self.dir / f"n{i}" / "member" / "snap" / "db" for i in self.all_nodes()]
 
     def kill_node(self, i):
         """kill -9, and until it is gone."""
@@ -206,19 +252,17 @@ class Etcd(Cluster):
         self.processes[i].wait()
 
     def stop(self):
-        for process in self.processes.values():
-            process.send_signal(signal.SIGCONT)
-            process.terminate()
-        for process in self.processes.values():
-            process.wait()
+        for i in self.processes:
+            self.kill_node(i)
 
 
 class Strongroom(Cluster):
     name = "Strongroom"
 
-    def __init__(self, directory, port_base, settings=None, checkout=ROOT):
+    def __init__(self, directory, port_base, settings=None, checkout=ROOT, nodes=NODES):
         super().__init__(directory)
         self.checkout = checkout
+        self.nodes = range(1, nodes + 1)
         if checkout != ROOT:
             self.name = "before"
         self.port_base = port_base
@@ -236,7 +280,7 @@ class Strongroom(Cluster):
     def start(self):
         self.is_up = True
         try:
-            self.quickstart("up", "--port-base", self.port_base, "--nodes", NODES)
+            self.quickstart("up", "--port-base", self.port_base, "--nodes", len(self.nodes))
         except subprocess.CalledProcessError as failure:
             raise RuntimeError(f"quickstart up: {failure.stderr}") from failure
         words = shlex.split(self.quickstart("env"))
@@ -259,11 +303,11 @@ class Strongroom(Cluster):
 
     def reconfigure(self, changed):
         """All nodes start anew, with what @changed makes of the text of their configuration."""
-        for i in range(1, NODES + 1):
+        for i in self.nodes:
             self.kill_node(i)
             path = self.dir / f"n{i}" / "strongroom.yaml"
             path.write_text(changed(path.read_text()))
-        for i in range(1, NODES + 1):
+        for i in self.nodes:
             self.start_node(i)
         for endpoint in self.endpoints:
             self.wait_until_serving(endpoint, has_keys=False)
@@ -272,16 +316,10 @@ class Strongroom(Cluster):
         return int((self.dir / f"n{i}" / "pid").read_text().split()[0])
 
     def pids(self):
-        return [self.pid_of(i) for i in range(1, NODES + 1)]
+        return [self.pid_of(i) for i in self.nodes]
 
-    def restart_seconds(self):
-        endpoint = self.leader_first()[-1]
-        i = self.endpoints.index(endpoint) + 1
-        self.kill_node(i)
-        started = time.monotonic()
-        self.start_node(i)
-        self.wait_until_serving(endpoint)
-        return time.monotonic() - started
+    def databases(self):
+        return [self.dir / f"n{i}" / "data" / "state" / "data.mdb" for i in self.nodes]
 
     def kill_node(self, i):
         """kill -9, and until it is gone."""
