@@ -86,3 +86,25 @@ enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_
     out->size = before;
     return SR_API_REQUEST_TOO_LARGE;
 }
+
+/* The first field @number of @message, if it has a length. */
+static struct sr_bytes field_of(struct sr_bytes message, uint64_t number)
+{
+    enum { FIXED64 = 1, BYTES = 2 };
+    struct sr_reader reader = {.data = message.data, .size = message.size};
+    while (!reader.failed) {
+        uint64_t tag = sr_read_varint(&reader);
+        uint64_t size = tag % 8 == FIXED64 ? 8 : sr_read_varint(&reader);
+        struct sr_bytes content = tag % 8 == 0 ? message : sr_read_bytes(&reader, size);
+        if (tag == number * 8 + BYTES) {
+            return content;
+        }
+    }
+    return (struct sr_bytes){0};
+}
+
+struct sr_bytes sr_command_guess_key(struct sr_bytes packed)
+{
+    enum { PUT_KEY = 1 };
+    return field_of(field_of(packed, STRONGROOM__COMMAND__OPERATION_PUT), PUT_KEY);
+}

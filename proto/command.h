@@ -30,4 +30,8 @@ int sr_command_check(struct sr_bytes packed, struct sr_err *err);
  * larger than SR_REQUEST_BYTES_MAX, or takes too much memory to unpack. Then @out is as before. */
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out);
 
+/* The key, if @packed looks like a put; otherwise nothing. Any bytes are safe. It is a quick guess,
+ * good for a prefetch alone. */
+struct sr_bytes sr_command_guess_key(struct sr_bytes packed);
+
 #endif

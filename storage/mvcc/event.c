@@ -2,12 +2,65 @@
  *
  * Reading one event of the log table. Its record may be split into pieces: they are joined,
  * decrypted and checked against the place where they were found.
+ *
+ * A damaged page must not hide an event: snapshots and backups would lack it for ever. So the
+ * reader checks each leaf that it comes to, and that nothing lies between it and the place that was
+ * sought.
  */
 #include "storage/mvcc/event.h"
+
+#include "storage/mvcc/pages.h"
 
 static int odd_event(int64_t revision, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
+}
+
+static int misplaced(struct sr_err *err)
+{
+    return sr_err_set(err, SR_CORRUPT, "log: events are not where they belong");
+}
+
+static bool is_before(const MDB_val *key, const uint8_t place[SR_LOG_KEY_BYTES])
+{
+    return key->mv_size == SR_LOG_KEY_BYTES && memcmp(key->mv_data, place, SR_LOG_KEY_BYTES) < 0;
+}
+
+/* Whether @move leads to no entry, or to one before @place. */
+static bool leads_before(struct sr_event_reader *reader, MDB_cursor_op move,
+                         const uint8_t place[SR_LOG_KEY_BYTES])
+{
+    MDB_val key;
+    MDB_val data;
+    int code = mdb_cursor_get(reader->cursor, &key, &data, move);
+
+    return code == MDB_NOTFOUND ||
+           (code == 0 && is_before(&key, place) &&
+            sr_pages_leaf_ascends(key.mv_data, reader->decryptor->lmdb->page_bytes));
+}
+
+/* Whether @found, at the cursor, is really the first entry from @place on. A new leaf is looked up
+ * again from the root: a wrong page number may have led there. */
+static bool is_first(struct sr_event_reader *reader, MDB_val found,
+                     const uint8_t place[SR_LOG_KEY_BYTES])
+{
+    size_t page_bytes = reader->decryptor->lmdb->page_bytes;
+    uintptr_t page = (uintptr_t)found.mv_data / page_bytes;
+    MDB_cursor *cursor = reader->cursor;
+    MDB_val data;
+
+    if (is_before(&found, place)) {
+        return false;
+    }
+    if (page == reader->checked_page) {
+        return true;
+    }
+    reader->checked_page = page;
+    return sr_pages_leaf_ascends(found.mv_data, page_bytes) &&
+           mdb_cursor_renew(mdb_cursor_txn(cursor), cursor) == 0 &&
+           mdb_cursor_get(cursor, &found, &data, MDB_SET) == 0 &&
+           leads_before(reader, MDB_PREV, place) &&
+           mdb_cursor_get(cursor, &found, &data, MDB_SET) == 0;
 }
 
 /* Join the pieces of an event. @key and @data are its first piece. */
@@ -37,6 +90,9 @@ static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data
             break;
         }
     }
+    if (status == 0 && is_before(&key, expected)) {
+        return misplaced(err);
+    }
     return status == 0 || status == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(status, "read log", err);
 }
 
@@ -63,10 +119,13 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
     sr_log_key_pack(bytes, revision, sub, 0);
     status = mdb_cursor_get(reader->cursor, &key, &data, MDB_SET_RANGE);
     if (status == MDB_NOTFOUND) {
-        return SR_NOT_FOUND;
+        return leads_before(reader, MDB_LAST, bytes) ? SR_NOT_FOUND : misplaced(err);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "read log", err);
+    }
+    if (!is_first(reader, key, bytes)) {
+        return misplaced(err);
     }
     sr_buf_clear(&reader->record);
     status = join_pieces(reader, key, data, ret, err);

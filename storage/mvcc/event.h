@@ -16,7 +16,8 @@ struct sr_event {
 /* The caller sets decryptor and cursor, which are borrowed. Everything else starts as zero. */
 struct sr_event_reader {
     struct sr_decryptor *decryptor;
-    MDB_cursor *cursor;     /* on the log table */
+    MDB_cursor *cursor;     /* on the log table, in one read transaction */
+    uintptr_t checked_page; /* its address, in pages */
     struct sr_buf record;   /* of the last event */
     struct sr_record parts; /* of that */
     struct sr_buf plain;    /* its value */

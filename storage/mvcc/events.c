@@ -91,6 +91,9 @@ static int step_in_lmdb(struct sr_events *events, struct sr_err *err)
     struct sr_event event;
     int status = sr_event_find(reader, events->revision, events->sub, &event, err);
 
+    if (status == SR_OK && event.version.mod_revision > last) {
+        status = sr_event_open(reader, &event, err); /* or damage could pass for the end */
+    }
     if (status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last)) {
         move_to(events, last + 1, 0);
         return SR_AGAIN;

@@ -362,7 +362,8 @@ static void refresh_sizes(struct sr_store *store)
         sr_meta_get(lmdb, txn, "format", &format, NULL) == SR_OK) {
         uint64_t bytes = (info.me_last_pgno + 1) * lmdb->page_bytes;
         sr_gauge_set(&store->metrics.database_bytes, (int64_t)bytes);
-        sr_read_around(format.mv_data, lmdb->page_bytes, info.me_mapsize, bytes);
+        sr_read_around(format.mv_data, lmdb->page_bytes, info.me_mapsize, bytes,
+                       store->options.memory_bytes);
     }
     mdb_txn_abort(txn);
 }

@@ -133,8 +133,20 @@ size_t sr_index_buffer_count(const struct sr_index_buffer *index_buffer)
 
 /* ---- Flush ---- */
 
-static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf *scratch,
-                      const struct sr_memtable_entry *entry, struct sr_err *err)
+/* Copy the last key of the index to @ret. An empty index has none. */
+static void find_end(MDB_cursor *cursor, struct sr_buf *ret)
+{
+    MDB_val key;
+    MDB_val data;
+
+    if (mdb_cursor_get(cursor, &key, &data, MDB_LAST) == 0) {
+        sr_buf_append(ret, key.mv_data, key.mv_size);
+    }
+}
+
+static int put_header(struct sr_store *store, MDB_cursor *cursor, const struct sr_buf *end,
+                      struct sr_buf *scratch, const struct sr_memtable_entry *entry,
+                      struct sr_err *err)
 {
     struct sr_lmdb *lmdb = &store->lmdb;
     int64_t revision = entry->version.mod_revision;
@@ -156,8 +168,13 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     data = (MDB_val){scratch->size, scratch->data};
     /* Each version is written once. If it is there already, the applied index cannot be trusted.
      * The exception is what an interrupted flush before a restart may have left. */
-    status = mdb_cursor_put(cursor, &key, &data,
-                            revision <= store->index_buffer.rebuilt ? 0 : MDB_NOOVERWRITE);
+    unsigned flags = revision <= store->index_buffer.rebuilt ? 0 : MDB_NOOVERWRITE;
+    /* LMDB splits a page in the middle, unless it is told that keys ascend. */
+    if (end->size == 0 ||
+        sr_key_compare(lmdb->codec, key.mv_data, key.mv_size, end->data, end->size) > 0) {
+        flags = MDB_APPEND;
+    }
+    status = mdb_cursor_put(cursor, &key, &data, flags);
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
 }
 
@@ -179,6 +196,7 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_
 {
     sr_check(after != &store->index_buffer); /* a copy: the transaction may fail */
     struct sr_buf scratch = {0};
+    struct sr_buf end = {0};
     MDB_cursor *cursor;
     size_t left;
     int status;
@@ -190,9 +208,10 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_
     if (status != 0) {
         return sr_lmdb_failed(status, "write index", err);
     }
+    find_end(cursor, &end);
     left = slice_entries(store, after->flushing);
     for (; status == SR_OK && left > 0 && after->next != NULL; left--) {
-        status = put_header(store, cursor, &scratch, after->next, err);
+        status = put_header(store, cursor, &end, &scratch, after->next, err);
         after->next = sr_memtable_next(after->next);
         after->flushed++;
     }
@@ -201,6 +220,7 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_
     }
     mdb_cursor_close(cursor);
     sr_buf_close(&scratch);
+    sr_buf_close(&end);
     return status;
 }
 

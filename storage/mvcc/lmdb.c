@@ -21,13 +21,10 @@
 #include "storage/mvcc/lmdb_format.h"
 #include "storage/mvcc/pages.h"
 
-#define TABLES_MAX       8
-#define MAP_BYTES        ((size_t)1 << 40)
-#define MAP_BYTES_ASAN   ((size_t)1 << 34)
-#define READERS_MAX      (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, spare */
-
-#define PREFETCH_BYTES   4096
-#define CACHE_LINE_BYTES 64
+#define TABLES_MAX     8
+#define MAP_BYTES      ((size_t)1 << 40)
+#define MAP_BYTES_ASAN ((size_t)1 << 34)
+#define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, spare */
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define MAP_BYTES_DEFAULT MAP_BYTES_ASAN
@@ -46,15 +43,11 @@ void sr_lmdb_enter(const struct sr_lmdb *lmdb)
  * page, but the comparator sees it. */
 static void prefetch_page(const uint8_t *inside)
 {
-    static _Thread_local const uint8_t *last;
-    const uint8_t *page = inside - (uintptr_t)inside % PREFETCH_BYTES;
+    static _Thread_local uintptr_t last;
 
-    if (page != last) {
-        last = page;
-#pragma GCC unroll 8
-        for (size_t at = 0; at < PREFETCH_BYTES; at += CACHE_LINE_BYTES) {
-            __builtin_prefetch(page + at);
-        }
+    if ((uintptr_t)inside / SR_PREFETCH_BYTES != last) {
+        last = (uintptr_t)inside / SR_PREFETCH_BYTES;
+        sr_prefetch_page(inside - (uintptr_t)inside % SR_PREFETCH_BYTES);
     }
 }
 
@@ -63,6 +56,17 @@ static int idx_compare(const MDB_val *a, const MDB_val *b)
     prefetch_page(b->mv_data);
     sr_check(thread_codec != NULL); /* sr_lmdb_enter was not called */
     return sr_key_compare(thread_codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
+}
+
+/* The order is LMDB's own, that of bytes. */
+static int log_compare(const MDB_val *a, const MDB_val *b)
+{
+    prefetch_page(b->mv_data);
+    if (a->mv_size >= 8 && b->mv_size >= 8 && sr_get_u64(a->mv_data) != sr_get_u64(b->mv_data)) {
+        return sr_get_u64(a->mv_data) < sr_get_u64(b->mv_data) ? -1 : 1;
+    }
+    return sr_bytes_compare((struct sr_bytes){a->mv_data, a->mv_size},
+                            (struct sr_bytes){b->mv_data, b->mv_size});
 }
 
 int sr_lmdb_failed(int code, const char *what, struct sr_err *err)
@@ -102,6 +106,9 @@ static int open_tables(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struc
     }
     if (status == 0) {
         status = mdb_dbi_open(txn, "log", flags, &lmdb->log);
+    }
+    if (status == 0) {
+        status = mdb_set_compare(txn, lmdb->log, log_compare);
     }
     if (status == 0) {
         status = mdb_dbi_open(txn, "request", flags, &lmdb->request);

@@ -296,3 +296,40 @@ const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tabl
     }
     return entry;
 }
+
+static void expect(const struct sr_memtable_index *index, const uint64_t *hashes, size_t count)
+{
+    const struct key_slot *slots[SR_EXPECTED_MAX];
+    size_t found = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        uint64_t bucket = atomic_load(&index->buckets[hashes[i] % BUCKETS]);
+        slots[found] = first_slot(bucket);
+        found += (bucket & tag_of(hashes[i])) != 0;
+    }
+    for (size_t i = 0; i < found; i++) {
+        __builtin_prefetch(slots[i]);
+    }
+    for (size_t i = 0; i < found; i++) {
+        const struct node *newest = atomic_load(&slots[i]->newest);
+        __builtin_prefetch(&newest->entry.version);
+        __builtin_prefetch(slots[i]->next);
+        sr_node_prefetch(newest);
+    }
+}
+
+void sr_memtables_expect(struct sr_memtable *const *tables, size_t count,
+                         const struct sr_bytes *keys, size_t key_count)
+{
+    uint64_t hashes[SR_EXPECTED_MAX];
+
+    sr_check(key_count <= SR_EXPECTED_MAX && tables[0] != NULL);
+    for (size_t i = 0; i < key_count; i++) {
+        hashes[i] = sr_siphash(tables[0]->index->hash_key, keys[i]);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (has_entries(tables[i])) {
+            expect(tables[i]->index, hashes, key_count);
+        }
+    }
+}

@@ -103,6 +103,10 @@ const struct sr_memtable_entry *sr_memtable_get(const struct sr_memtable *memtab
  */
 const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tables, size_t count,
                                                  struct sr_bytes key, int64_t revision);
+/* Bring into the processor's cache what sr_memtables_get will read for @keys, SR_EXPECTED_MAX at
+ * most. Together they wait for memory about as long as one does. */
+void sr_memtables_expect(struct sr_memtable *const *tables, size_t count,
+                         const struct sr_bytes *keys, size_t key_count);
 /* The first entry, in table order, whose key is at or after @key. With @above, the key must be
  * greater. */
 const struct sr_memtable_entry *sr_memtable_seek(const struct sr_memtable *memtable,

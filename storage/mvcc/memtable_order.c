@@ -21,9 +21,22 @@ static bool is_before(const struct node *node, struct sr_bytes key, int64_t revi
     return order < 0 || (order == 0 && node->entry.version.mod_revision > revision);
 }
 
-static bool is_before_node(const struct node *node, const struct node *other)
+/* The same for two nodes, whose names are padded with zeros to whole words. */
+static inline bool is_before_node(const struct node *node, const struct node *other)
 {
-    return is_before(node, sr_memtable_key(&other->entry), other->entry.version.mod_revision);
+    if (node == NULL) {
+        return false;
+    }
+    const struct sr_memtable_entry *a = &node->entry;
+    const struct sr_memtable_entry *b = &other->entry;
+    uint32_t shorter = a->key_size < b->key_size ? a->key_size : b->key_size;
+    for (uint32_t at = 0; at < shorter; at += 8) {
+        if (sr_get_u64(a->key + at) != sr_get_u64(b->key + at)) {
+            return sr_get_u64(a->key + at) < sr_get_u64(b->key + at);
+        }
+    }
+    return a->key_size != b->key_size ? a->key_size < b->key_size
+                                      : a->version.mod_revision > b->version.mod_revision;
 }
 
 static struct node *follow(_Atomic(struct node *) *link)
@@ -101,16 +114,17 @@ void sr_skiplist_insert_after(struct sr_memtable_index *index, struct node *node
     link_node(index, node, finger);
 }
 
-/* Compare once, and ask for the memory of the next step. */
+/* Compare once, and ask for the memory of the next step. Nobody can predict the comparison, so no
+ * branch depends on it. */
 static void step(struct search *search, const struct node *node)
 {
-    if (is_before_node(search->next, node)) {
-        search->links = search->next->next;
-    } else {
-        do {
-            search->place.links[search->level] = &search->links[search->level];
-        } while (--search->level >= 0 && follow(&search->links[search->level]) == search->next);
-    }
+    bool passes = is_before_node(search->next, node);
+    _Atomic(struct node *) *ways[2] = {search->links,
+                                       search->next == NULL ? NULL : search->next->next};
+
+    search->place.links[search->level] = &search->links[search->level];
+    search->links = ways[passes];
+    search->level -= !passes;
     search->next = search->level < 0 ? NULL : follow(&search->links[search->level]);
     sr_node_prefetch(search->next);
 }
@@ -119,8 +133,9 @@ static void search_all(struct sr_memtable_index *index, struct search searches[S
 {
     for (size_t i = 0; i < index->staged_count; i++) {
         searches[i].links = index->head;
-        searches[i].level = HEIGHT_MAX - 1;
-        searches[i].next = follow(&index->head[HEIGHT_MAX - 1]);
+        searches[i].level = atomic_load(&index->height) - 1;
+        searches[i].next = follow(&index->head[searches[i].level]);
+        sr_skiplist_begin(index, &searches[i].place);
     }
     for (size_t open = index->staged_count; open > 0;) {
         for (size_t i = 0; i < index->staged_count; i++) {

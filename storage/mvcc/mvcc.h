@@ -78,6 +78,10 @@ void sr_scan_close(struct sr_scan *scan); /* before its view; NULL is fine */
  * read the newest versions. */
 struct sr_view *sr_writer_view(struct sr_store *store);
 
+#define SR_EXPECTED_MAX 16
+/* A hint: these keys, SR_EXPECTED_MAX at most, are about to be looked up. */
+void sr_writer_expect(struct sr_store *store, const struct sr_bytes *keys, size_t count);
+
 /* Add a version to the active memtable. Other threads see it only once its revision is published.
  * Key and value are copied. */
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,

@@ -38,10 +38,11 @@ static int stop_at_once(void *arg, struct sr_bytes key, struct sr_bytes value, s
     return SR_AGAIN;
 }
 
-/* The other tables have bounds, and a start loads them anyway. */
+/* The other tables have bounds, and a start loads them anyway. `attached` grows too, but its
+ * readers would not notice a hidden row. */
 static bool grows_with_data(const char *name)
 {
-    return strcmp(name, "idx") == 0 || strcmp(name, "log") == 0 || strcmp(name, "attached") == 0;
+    return strcmp(name, "idx") == 0 || strcmp(name, "log") == 0;
 }
 
 /* Whether no sealed value can be read without this table. */

@@ -51,5 +51,7 @@ int sr_pages_check_table(const char *path, const char *name, const struct sr_pag
 /* Whether a leaf page in LMDB's map has a valid structure. @inside points to a key in it, from a
  * read transaction. Takes only some nanoseconds for each node. */
 bool sr_pages_leaf_is_whole(const void *inside, size_t page_bytes);
+/* The same, and whether its keys ascend as bytes. */
+bool sr_pages_leaf_ascends(const void *inside, size_t page_bytes);
 
 #endif

@@ -119,6 +119,21 @@ bool sr_pages_leaf_is_whole(const void *inside, size_t page_bytes)
 
 /* ---- Order ---- */
 
+bool sr_pages_leaf_ascends(const void *inside, size_t page_bytes)
+{
+    const uint8_t *page = (const uint8_t *)inside - (uintptr_t)inside % page_bytes;
+    bool ascends = sr_pages_leaf_is_whole(inside, page_bytes);
+    struct node node = {0};
+    size_t size;
+
+    for (size_t i = 0; ascends && i < count_of(page); i++) {
+        struct sr_bytes before = node.key;
+        ascends =
+            node_of(page_bytes, page, i, &node, &size) && sr_bytes_compare(before, node.key) < 0;
+    }
+    return ascends;
+}
+
 static int compare_keys(const struct walk *walk, struct sr_bytes key)
 {
     struct sr_bytes before = {walk->before, walk->before_size};

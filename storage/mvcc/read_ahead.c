@@ -6,18 +6,34 @@
 #include "storage/mvcc/read_ahead.h"
 
 #include <sys/mman.h>
-#include <unistd.h>
 
 #define GAP_PAGES   32
 #define RUN_MIN     4
 #define PIECE_PAGES 32 /* the kernel may cut longer advice short */
 #define AHEAD_MAX   512
+#define LINE_BYTES  64
+
+void sr_prefetch_page(const uint8_t *page)
+{
+#pragma GCC unroll 64
+    for (size_t at = 0; at < SR_PREFETCH_BYTES; at += LINE_BYTES) {
+        __builtin_prefetch(page + at);
+    }
+}
+
+bool sr_read_ahead_runs(const struct sr_read_ahead *ahead)
+{
+    return ahead->run >= RUN_MIN;
+}
 
 void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
 {
     uintptr_t page = (uintptr_t)at / page_bytes;
     uint8_t *begin = (uint8_t *)at - (uintptr_t)at % page_bytes;
 
+    if (ahead->is_off) {
+        return;
+    }
     if (page + GAP_PAGES < ahead->page || page > ahead->page + GAP_PAGES) {
         *ahead = (struct sr_read_ahead){.page = page};
     }
@@ -28,6 +44,8 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     if (++ahead->run < RUN_MIN) {
         return;
     }
+    __builtin_prefetch(begin + page_bytes); /* the translation of its address takes longest */
+    sr_prefetch_page(begin);
     uintptr_t until = page + (4 * ahead->run < AHEAD_MAX ? 4 * ahead->run : AHEAD_MAX);
     for (ahead->asked = ahead->asked > page ? ahead->asked : page; ahead->asked < until;
          ahead->asked += PIECE_PAGES) {
@@ -36,9 +54,9 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     }
 }
 
-void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t file_bytes)
+void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t file_bytes,
+                    uint64_t memory_bytes)
 {
-    uint64_t memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     uint8_t *page = (uint8_t *)inside - (uintptr_t)inside % page_bytes;
     uint64_t number;
 

@@ -180,6 +180,18 @@ int sr_record_find_piece(MDB_cursor *cursor, const struct sr_version *version, s
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "read log", err);
 }
 
+/* Whether that piece is the entry after @cursor, as it is for keys that were written in order. */
+static bool is_next(MDB_cursor *cursor, const struct sr_version *version, size_t piece,
+                    MDB_val *ret)
+{
+    uint8_t bytes[SR_LOG_KEY_BYTES];
+    MDB_val key;
+
+    sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)piece);
+    return mdb_cursor_get(cursor, &key, ret, MDB_NEXT) == 0 && key.mv_size == sizeof(bytes) &&
+           memcmp(key.mv_data, bytes, sizeof(bytes)) == 0;
+}
+
 /* Join the pieces of a record. A single piece is used in place. */
 static int join_pieces(struct sr_decryptor *decryptor, MDB_cursor *cursor,
                        size_t encrypted_name_size, const struct sr_version *version,
@@ -189,7 +201,10 @@ static int join_pieces(struct sr_decryptor *decryptor, MDB_cursor *cursor,
 
     sr_buf_clear(scratch);
     for (size_t piece = 0; piece == 0 || scratch->size < size; piece++) {
-        int status = sr_record_find_piece(cursor, version, piece, ret, err);
+        bool may_be_next = piece > 0 || sr_read_ahead_runs(&decryptor->log_ahead);
+        int status = may_be_next && is_next(cursor, version, piece, ret)
+                         ? SR_OK
+                         : sr_record_find_piece(cursor, version, piece, ret, err);
         if (status != SR_OK) {
             return status;
         }

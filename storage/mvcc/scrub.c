@@ -145,7 +145,8 @@ static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *er
 
 /* ---- Tables ---- */
 
-/* The index comes first: only there can damage hide a key. Each slice checks `meta` and `epoch`. */
+/* The index comes first: there, damage hides a key most easily. Each slice checks `meta` and
+ * `epoch`. */
 static const struct table {
     const char *name;
     struct sr_pages_visitor visitor;
@@ -230,6 +231,7 @@ int sr_scrub_slice(struct sr_store *store, struct sr_scrub *scrub, uint64_t byte
     int status = sr_live_pages_begin(&slice.pages, slice.lmdb, tables[scrub->table].name, err);
 
     sr_decryptor_init(&slice.decryptor, slice.lmdb);
+    slice.decryptor.log_ahead.is_off = true;
     set_share(&slice, bytes_max, began_ns);
     status = status == SR_OK ? follow_state(&slice, err) : status;
     status = status == SR_OK ? walk_table(&slice, scrub, err) : status;

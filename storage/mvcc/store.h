@@ -46,6 +46,7 @@ struct sr_store_options {
     size_t index_buffer_entries_max; /* 0: SR_INDEX_BUFFER_ENTRIES_MAX */
     size_t timed_requests_max;       /* 0: SR_TIMED_REQUESTS_MAX; the same on all nodes */
     unsigned feature_level;          /* higher commands fail the store; 0: SR_FEATURE_LEVEL */
+    uint64_t memory_bytes;           /* that may cache the file (read_ahead.h); 0: not known */
     uint64_t disk_reserve_bytes;     /* below this much free disk sr_store_has_space is false */
     /* Of a larger file the open checks only what it needs, and the caller must scrub (scrub.h).
      * 0: it checks every page of any file. */

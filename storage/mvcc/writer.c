@@ -21,6 +21,13 @@ struct sr_view *sr_writer_view(struct sr_store *store)
     return view;
 }
 
+void sr_writer_expect(struct sr_store *store, const struct sr_bytes *keys, size_t count)
+{
+    if (count > 1 && sr_view_is_open(sr_writer_view(store))) {
+        sr_memtables_expect(store->writer->tables, SR_TABLES, keys, count);
+    }
+}
+
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,
                    const struct sr_version *version)
 {

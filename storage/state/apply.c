@@ -114,6 +114,19 @@ static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
     return SR_OK;
 }
 
+/* Tell the store the keys of @packed, and of the next commands of @batch. */
+static void look_ahead(struct sr_store *store, struct sr_bytes packed, struct sr_batch_reader batch)
+{
+    struct sr_bytes keys[SR_EXPECTED_MAX];
+    size_t seen = 0;
+    size_t count = 0;
+    do {
+        keys[count] = sr_command_guess_key(packed);
+        count += keys[count].size > 0;
+    } while (++seen < SR_EXPECTED_MAX && sr_batch_next(&batch, &packed));
+    sr_writer_expect(store, keys, count);
+}
+
 static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
                        const struct sr_outcome_sink *sink, struct sr_err *err)
 {
@@ -123,7 +136,10 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
     if (status == SR_OK) {
         status = enter_term(store, batch.term, err);
     }
-    while (status == SR_OK && sr_batch_next(&batch, &packed)) {
+    for (size_t i = 0; status == SR_OK && sr_batch_next(&batch, &packed); i++) {
+        if (i % SR_EXPECTED_MAX == 0) {
+            look_ahead(store, packed, batch);
+        }
         status = apply_command(store, packed, batch.term, sink, err);
     }
     return status;

@@ -118,6 +118,26 @@ static void finds_the_version_of_a_revision(void **state)
     sr_memtable_unref(memtable);
 }
 
+/* Names are compared in words, with their padding. */
+static void zeros_at_the_end_of_a_name_count(void **state)
+{
+    static const uint8_t name[19] = {'a'};
+    struct sr_memtable *memtable = sr_memtable_new(hash_key);
+
+    (void)state;
+    for (size_t i = 1; i <= sizeof(name); i++) {
+        struct sr_version version = {.mod_revision = (int64_t)i};
+        sr_memtable_add_header(memtable, (struct sr_bytes){name, 1 + i * 7 % sizeof(name)},
+                               &version);
+    }
+    sr_memtable_order(memtable);
+    const struct sr_memtable_entry *entry = sr_memtable_seek(memtable, sr_bytes_of(""), false);
+    for (size_t size = 1; size <= sizeof(name); size++, entry = sr_memtable_next(entry)) {
+        assert_int_equal(entry->key_size, size);
+    }
+    sr_memtable_unref(memtable);
+}
+
 static void takes_empty_and_large_values(void **state)
 {
     struct sr_memtable *memtable = sr_memtable_new(hash_key);
@@ -300,6 +320,7 @@ int main(void)
         cmocka_unit_test(hashes_as_siphash_does),
         cmocka_unit_test(orders_by_key_and_newest_first),
         cmocka_unit_test(finds_the_version_of_a_revision),
+        cmocka_unit_test(zeros_at_the_end_of_a_name_count),
         cmocka_unit_test(takes_empty_and_large_values),
         cmocka_unit_test(readers_need_no_lock),
         cmocka_unit_test(headers_are_merged_in),

@@ -128,7 +128,7 @@ static void a_large_index_keeps_up_between_flushes(void **state)
     fixture_init(&fixture);
     fixture.options.index_buffer_entries_max = 8000;
     fixture_open(&fixture);
-    add_random(&fixture, 32000, SR_KEY_BYTES_MAX, &seed);
+    add_random(&fixture, 40000, SR_KEY_BYTES_MAX, &seed);
     assert_int_equal(sr_store_index_rest(fixture.store, NULL), SR_OK);
     for (int i = 0; i < 4; i++) {
         add_random(&fixture, 4000, SR_KEY_BYTES_MAX, &seed);

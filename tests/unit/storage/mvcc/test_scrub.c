@@ -7,7 +7,7 @@
 
 #include <fcntl.h>
 
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/event.h"
 #include "storage/mvcc/scrub.h"
 
 #define PAGE 4096
@@ -119,6 +119,56 @@ static void what_the_whole_check_finds_is_found(void **state)
     assert_true(later > 20 && more > 20);
 }
 
+/* As a snapshot reads them. -1: damage was noticed. */
+static int count_events(struct sr_buf *ret_keys)
+{
+    struct sr_event event = {0};
+    struct sr_view *view;
+    int count = 0;
+    int status;
+
+    fixture_ok(sr_view_open(fixture.store, &view, &err), &err);
+    struct sr_event_reader reader = {.decryptor = &view->decryptor, .cursor = view->log};
+    while ((status = sr_event_read(&reader, event.version.mod_revision, count > 0, &event, &err)) ==
+           SR_OK) {
+        count++;
+    }
+    MDB_val key;
+    MDB_val data;
+    for (MDB_cursor_op move = MDB_FIRST;
+         ret_keys != NULL && mdb_cursor_get(view->log, &key, &data, move) == 0; move = MDB_NEXT) {
+        size_t inside = (uintptr_t)key.mv_data % PAGE;
+        const uint64_t *number = (const void *)((const char *)key.mv_data - inside);
+        sr_buf_append_u64(ret_keys, *number * PAGE + inside);
+    }
+    sr_event_reader_close(&reader);
+    sr_view_close(view);
+    return status == SR_NOT_FOUND ? count : -1;
+}
+
+static void no_event_is_hidden_before_the_scrub_has_come(void **state)
+{
+    struct sr_buf keys = {0}; /* where they are in the file */
+    size_t opened = 0;
+
+    (void)state;
+    assert_int_equal(count_events(&keys), KEYS);
+    for (size_t i = 0; i < 2 * keys.size / 8; i++) {
+        off_t key = (off_t)sr_get_u64(keys.data + i / 2 * 8);
+        off_t at = i % 2 == 0 ? key + 7 : key / PAGE * PAGE + 12; /* revision; number of nodes */
+        uint8_t byte = 0;
+        assert_int_equal(pread(fd, &byte, 1, at), 1);
+        flip(at, byte & -byte);
+        if (opens(1)) {
+            assert_int_equal(count_events(NULL), -1);
+            opened++;
+        }
+        flip(at, byte & -byte);
+    }
+    assert_true(opened > KEYS / 2);
+    sr_buf_close(&keys);
+}
+
 static void a_file_that_was_cut_does_not_open(void **state)
 {
     (void)state;
@@ -207,6 +257,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_the_whole_check_finds_is_found, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(no_event_is_hidden_before_the_scrub_has_come, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_file_that_was_cut_does_not_open, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_that_the_index_lacks_is_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_pass_goes_on_through_writes_and_starts, set_up,
