@@ -92,6 +92,8 @@
 /* Messages of a stream that its client has not taken yet. While less than half of this waits, one
  * more message may be larger. */
 #define SR_STREAM_BYTES_WAITING_MAX ((size_t)1024 * 1024)
+/* Watchers on a node, of about 240 bytes each, and their names. More are refused. */
+#define SR_WATCHERS_MAX (1 << 20)
 /* One message of a RangeStream, unless a single value is larger. */
 #define SR_RANGE_CHUNK_BYTES_MAX ((size_t)256 * 1024)
 /* Bytes a second that any line can carry. Slower bodies are refused after half a minute. */

@@ -52,6 +52,16 @@ static bool is_empty(const struct sr_interval *interval)
            sr_bytes_compare(interval->begin, interval->end) >= 0;
 }
 
+/* The same keys, by bounds that take little memory: no key is as long as these. The end keeps a
+ * byte more, so that it stays behind the beginning. */
+static struct sr_interval shortened(struct sr_interval interval)
+{
+    size_t most = SR_KEY_BYTES_MAX + 1;
+    interval.begin.size = interval.begin.size < most ? interval.begin.size : most;
+    interval.end.size = interval.end.size <= most ? interval.end.size : most + 1;
+    return interval;
+}
+
 static bool create_watcher(struct service_watches *watches, struct watch_stream *stream,
                            const Etcdserverpb__WatchCreateRequest *request)
 {
@@ -68,6 +78,10 @@ static bool create_watcher(struct service_watches *watches, struct watch_stream 
     if (is_empty(&interval)) {
         return refuse_watcher(watches, stream, published, "mvcc: watcher range is empty");
     }
+    if (sr_gauge_read(&watches->service->context->watch_metrics->watchers) >= SR_WATCHERS_MAX) {
+        return refuse_watcher(watches, stream, published, "strongroom: too many watchers");
+    }
+    interval = shortened(interval);
     int64_t id = request->watch_id;
     if (id != 0 && (id == NO_WATCH_ID || watcher_find(watches, stream, id) != NULL)) {
         return refuse_watcher(watches, stream, published,

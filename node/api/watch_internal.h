@@ -60,8 +60,8 @@ struct watcher {
     struct watch_set *set;
     int64_t id;
     struct sr_feed_place place; /* it has had all events before */
-    uint32_t last_match;        /* watch_live.c, while it delivers a revision */
-    enum watcher_state state : 8;
+    uint32_t last_match : 23;   /* watch_live.c, while it delivers a revision */
+    enum watcher_state state : 2;
     bool is_future : 1; /* place is a start revision that the store may not have reached yet */
     bool with_previous : 1;
     bool fragments : 1;

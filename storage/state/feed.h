@@ -27,8 +27,8 @@ struct sr_feed;
 /* Where a feed goes on: at the first event at or after (revision, sub). */
 struct sr_feed_place {
     int64_t revision;
-    uint32_t sub; /* 0: at the beginning of the revision */
-};
+    uint32_t sub;                      /* 0: at the beginning of the revision */
+} __attribute__((packed, aligned(4))); /* each watcher has one */
 
 /* One put or delete. */
 struct sr_feed_event {

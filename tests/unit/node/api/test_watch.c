@@ -8,6 +8,7 @@
  */
 #include "tests/unit/node/api/harness.h"
 
+#include <malloc.h>
 #include <stdio.h>
 
 #include "proto/watch.pb-c.h"
@@ -611,9 +612,36 @@ static void large_messages_come_in_fragments(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_open, world_close)
 
+static void watchers_are_bounded_in_number_and_size(void **state)
+{
+    static char begin[1 << 19];
+    struct world *world = *state;
+    memset(begin, 'a', sizeof(begin) - 1);
+    struct test_call *test = watch(world, range("z", ""));
+    size_t before = mallinfo2().uordblks + mallinfo2().hblkhd;
+    for (int i = 0; i < 20; i++) {
+        begin[1000] = (char)('a' + i);
+        assert_true(watch_more(world, test, range(begin, "b")));
+    }
+    assert_true(mallinfo2().uordblks + mallinfo2().hblkhd < before + 5 * sizeof(begin));
+    call_cancel(world, test);
+
+    sr_gauge_set(&world->watch_metrics.watchers, SR_WATCHERS_MAX - 1);
+    test = watch(world, range(begin, "b"));
+    assert_true(watch_more(world, test, range("b", "")));
+    expect(test, "0 created 1");
+    expect(test, "-1 created canceled 1 strongroom: too many watchers");
+    begin[SR_KEY_BYTES_MAX] = '\0'; /* the last key before the range */
+    put(world, begin, "x");
+    put(world, "ab", "y");
+    expect(test, "0 3: ab=y");
+    call_cancel(world, test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(watchers_are_bounded_in_number_and_size),
         TEST(events_come_as_they_happen),
         TEST(a_call_has_many_watchers),
         TEST(impossible_watches_are_refused),
