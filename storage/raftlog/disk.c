@@ -48,6 +48,13 @@ static int real_unlink(void *arg, int dir_fd, const char *name)
 const struct sr_raftlog_disk sr_raftlog_disk_real = {
     .write = real_write, .sync = real_sync, .rename = real_rename, .unlink = real_unlink};
 
+void sr_raftlog_make_direct(const struct sr_raftlog *log, int fd)
+{
+    if (log->is_direct) {
+        (void)fcntl(fd, F_SETFL, O_DIRECT);
+    }
+}
+
 uint8_t *sr_raftlog_aligned(struct sr_buf *buf, size_t size)
 {
     sr_buf_clear(buf);

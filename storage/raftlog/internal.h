@@ -245,6 +245,7 @@ struct sr_raftlog {
     atomic_uint_fast64_t prepared_number; /* 0: none */
     uint64_t prepared_size;
     int prepared_fd;
+    atomic_bool prepares_slowly; /* nobody waits for the segment, or for the thread that makes it */
 
     pthread_mutex_t release_mutex;
     pthread_mutex_t metadata_mutex;
@@ -256,6 +257,8 @@ void sr_raftlog_unlock(pthread_mutex_t *mutex);
 
 /* ---- Disk: storage/raftlog/disk.c ---- */
 
+/* Write to @fd past the page cache, if that is wanted and the file system can. */
+void sr_raftlog_make_direct(const struct sr_raftlog *log, int fd);
 /* Room for @size bytes in @buf, aligned for a direct write. What @buf held is gone. */
 uint8_t *sr_raftlog_aligned(struct sr_buf *buf, size_t size);
 /* These functions also update the metrics. Any failure closes the log for good, except a write that

@@ -160,6 +160,7 @@ static int reuse_segment(struct sr_raftlog *log, const struct found *found, int 
     log->index.count--;
     log->writer.end = found->newest.header.before_end;
     memcpy(log->writer.tag, found->newest.header.before_tag, sizeof(log->writer.tag));
+    sr_raftlog_make_direct(log, fd);
     *ret_fd = fd;
     return SR_OK;
 }

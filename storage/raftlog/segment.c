@@ -18,9 +18,12 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "storage/raftlog/internal.h"
 
 #define ZEROS_BYTES ((size_t)256 * 1024)
+/* Between two pieces of a segment that nobody waits for. Frames would queue behind all of it. */
+#define ZEROS_PAUSE_MS 4
 
 static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct sr_err *err)
 {
@@ -36,6 +39,9 @@ static int fill_with_zeros(struct sr_raftlog *log, int fd, uint64_t size, struct
     for (uint64_t at = 0; at < size && status == SR_OK; at += ZEROS_BYTES) {
         size_t part = size - at < ZEROS_BYTES ? (size_t)(size - at) : ZEROS_BYTES;
         status = sr_raftlog_write_file(log, fd, zeros, part, at, "zeros", err);
+        if (log->is_direct && atomic_load(&log->prepares_slowly)) {
+            (void)sr_clock_sleep(ZEROS_PAUSE_MS, NULL);
+        }
     }
     sr_buf_close(&room);
     return status;
@@ -55,9 +61,7 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
         status = sr_err_errno(err, SR_IO, errno, "create segment %s", name);
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
     }
-    if (log->is_direct) {
-        (void)fcntl(fd, F_SETFL, O_DIRECT); /* some file systems have only the page cache */
-    }
+    sr_raftlog_make_direct(log, fd);
     status = fill_with_zeros(log, fd, size, err);
     if (status == SR_OK) {
         status = sr_raftlog_sync_file(log, fd, name, err);
@@ -190,6 +194,7 @@ int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, 
     uint64_t least = (bytes + (uint64_t)2 * SR_RAFTLOG_SECTOR + 4095) / 4096 * 4096;
     int fd = -1;
 
+    sr_raftlog_hurry(log, true);
     sr_raftlog_lock(&log->prepare_mutex);
     int status = take_segment(log, size > least ? size : least, &fd, &size, err);
     if (status == SR_OK) {
@@ -226,4 +231,9 @@ int sr_raftlog_prepare(struct sr_raftlog *log, struct sr_err *err)
 int sr_raftlog_wants_prepare(struct sr_raftlog *log)
 {
     return atomic_load(&log->prepared_number) == 0 && log->writer.end > log->writer.size / 2;
+}
+
+void sr_raftlog_hurry(struct sr_raftlog *log, bool hurry)
+{
+    atomic_store(&log->prepares_slowly, !hurry);
 }
