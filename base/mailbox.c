@@ -7,16 +7,38 @@
  */
 #include "base/mailbox.h"
 
+#include <linux/futex.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include "base/check.h"
 #include "base/clock.h"
 
+/* Consumers that one turn can keep waiting. Further ones are woken at once. */
+#define TURN_BOXES_MAX 16
+
+enum { WAITER_RUNS, WAITER_SLEEPS, WAITER_SIGNALLED };
+
+static _Thread_local struct {
+    bool is_on;
+    size_t count;
+    struct sr_mailbox *boxes[TURN_BOXES_MAX];
+} turn;
+
+/* A futex, since the waiter of a condition would wake up only to wait for its mutex. */
 static void wake_waiter(void *arg)
 {
     struct sr_mailbox *box = arg;
-    pthread_mutex_lock(&box->mutex);
-    box->signalled = true;
-    pthread_cond_signal(&box->cond);
-    pthread_mutex_unlock(&box->mutex);
+    if (atomic_exchange(&box->waiter, WAITER_SIGNALLED) == WAITER_SLEEPS) {
+        (void)syscall(SYS_futex, &box->waiter, FUTEX_WAKE_PRIVATE, 1);
+    }
+}
+
+static void wake_once(struct sr_mailbox *box)
+{
+    if (!atomic_exchange(&box->is_woken, true)) {
+        box->wake(box->wake_arg);
+    }
 }
 
 void sr_mailbox_init(struct sr_mailbox *box, size_t count_max, void (*wake)(void *arg),
@@ -27,20 +49,14 @@ void sr_mailbox_init(struct sr_mailbox *box, size_t count_max, void (*wake)(void
     box->count_max = count_max;
     box->wake = wake == NULL ? wake_waiter : wake;
     box->wake_arg = wake == NULL ? box : wake_arg;
-    box->signalled = false;
-    pthread_condattr_t attributes;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_mutex_init(&box->mutex, NULL) == 0);
-    sr_check(pthread_cond_init(&box->cond, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
+    atomic_init(&box->awaited, 0);
+    atomic_init(&box->is_woken, false);
+    atomic_init(&box->waiter, WAITER_RUNS);
 }
 
 void sr_mailbox_close(struct sr_mailbox *box)
 {
     sr_check(atomic_load(&box->head) == NULL);
-    pthread_cond_destroy(&box->cond);
-    pthread_mutex_destroy(&box->mutex);
 }
 
 /* Push a chain whose @newest links down to @oldest. */
@@ -52,11 +68,7 @@ static void push_chain(struct sr_mailbox *box, struct sr_mail *newest, struct sr
     struct sr_mail *head = atomic_load_explicit(&box->head, memory_order_relaxed);
     do {
         oldest->next = head;
-    } while (!atomic_compare_exchange_weak_explicit(&box->head, &head, newest, memory_order_release,
-                                                    memory_order_relaxed));
-    if (head == NULL) {
-        box->wake(box->wake_arg);
-    }
+    } while (!atomic_compare_exchange_weak(&box->head, &head, newest));
 }
 
 bool sr_mailbox_post(struct sr_mailbox *box, struct sr_mail *mail)
@@ -64,13 +76,56 @@ bool sr_mailbox_post(struct sr_mailbox *box, struct sr_mail *mail)
     if (atomic_load_explicit(&box->count, memory_order_relaxed) >= box->count_max) {
         return false;
     }
-    push_chain(box, mail, mail, 1);
+    sr_mailbox_post_always(box, mail);
     return true;
 }
 
 void sr_mailbox_post_always(struct sr_mailbox *box, struct sr_mail *mail)
 {
     push_chain(box, mail, mail, 1);
+    wake_once(box);
+}
+
+void sr_mailbox_post_in_turn(struct sr_mailbox *box, struct sr_mail *mail)
+{
+    size_t at = 0;
+    push_chain(box, mail, mail, 1);
+    while (at < turn.count && turn.boxes[at] != box) {
+        at++;
+    }
+    if (!turn.is_on || at == TURN_BOXES_MAX) {
+        wake_once(box);
+    } else if (at == turn.count) {
+        turn.boxes[turn.count++] = box;
+    }
+}
+
+static void wake_if_enough(struct sr_mailbox *box)
+{
+    if (atomic_load(&box->head) != NULL && atomic_load(&box->count) >= atomic_load(&box->awaited)) {
+        wake_once(box);
+    }
+}
+
+void sr_mailbox_await(struct sr_mailbox *box, size_t count)
+{
+    if (atomic_exchange(&box->awaited, count) > count) {
+        wake_if_enough(box); /* a turn may have ended since the last take */
+    }
+}
+
+void sr_mailbox_end_turn(void)
+{
+    for (size_t i = 0; i < turn.count; i++) {
+        wake_if_enough(turn.boxes[i]);
+    }
+    turn.count = 0;
+}
+
+void sr_mailbox_work_in_turns(bool does)
+{
+    sr_mailbox_end_turn();
+    turn.is_on = does;
 }
 
 static struct sr_mail *reverse(struct sr_mail *list, size_t *ret_count)
@@ -96,32 +151,34 @@ void sr_mailbox_post_list(struct sr_mailbox *box, struct sr_mail *oldest)
     size_t count = 0;
     struct sr_mail *newest = reverse(oldest, &count);
     push_chain(box, newest, oldest, count);
+    wake_once(box);
 }
 
 struct sr_mail *sr_mailbox_take(struct sr_mailbox *box)
 {
     size_t count = 0;
-    struct sr_mail *oldest =
-        reverse(atomic_exchange_explicit(&box->head, NULL, memory_order_acquire), &count);
+    atomic_store(&box->is_woken, false); /* first: mail that comes too late wakes again */
+    struct sr_mail *oldest = reverse(atomic_exchange(&box->head, NULL), &count);
     atomic_fetch_sub_explicit(&box->count, count, memory_order_relaxed);
     return oldest;
 }
 
 void sr_mailbox_wait(struct sr_mailbox *box, int64_t timeout_ms)
 {
-    sr_check(box->wake == wake_waiter); /* otherwise nobody would signal @cond */
-    uint64_t until_ns =
-        timeout_ms < 0 ? 0 : sr_clock_monotonic_ns() + (uint64_t)timeout_ms * 1000000u;
-    pthread_mutex_lock(&box->mutex);
-    while (!box->signalled && atomic_load(&box->head) == NULL) {
-        if (timeout_ms < 0) {
-            pthread_cond_wait(&box->cond, &box->mutex);
-        } else if (!sr_clock_wait(&box->cond, &box->mutex, until_ns)) {
-            break;
-        }
+    sr_check(box->wake == wake_waiter); /* otherwise nobody would signal */
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    uint64_t until_ns = timeout_ms < 0 ? UINT64_MAX : now_ns + (uint64_t)timeout_ms * 1000000u;
+    /* A late producer may have woken us for mail that we had already. That wake is used up. */
+    atomic_store(&box->is_woken, false);
+    while (atomic_exchange(&box->waiter, WAITER_SLEEPS) != WAITER_SIGNALLED &&
+           atomic_load(&box->head) == NULL && now_ns < until_ns) {
+        struct timespec left = {.tv_sec = (time_t)((until_ns - now_ns) / 1000000000u),
+                                .tv_nsec = (long)((until_ns - now_ns) % 1000000000u)};
+        (void)syscall(SYS_futex, &box->waiter, FUTEX_WAIT_PRIVATE, WAITER_SLEEPS,
+                      timeout_ms < 0 ? NULL : &left);
+        now_ns = sr_clock_monotonic_ns();
     }
-    box->signalled = false;
-    pthread_mutex_unlock(&box->mutex);
+    (void)atomic_exchange(&box->waiter, WAITER_RUNS);
 }
 
 void sr_mailbox_kick(struct sr_mailbox *box)

@@ -6,8 +6,8 @@
  * mailbox from a successful post until the consumer takes it. Messages of one producer come out
  * in the order in which they went in.
  *
- * The consumer is woken through @wake, called by the producer that finds the mailbox empty:
- * uv_async_send for an event loop, or sr_mailbox_wait's own signal for a plain thread.
+ * The consumer is woken through @wake, once after each take. An event loop brings its own; a plain
+ * thread sleeps in sr_mailbox_wait.
  */
 #ifndef SR_BASE_MAILBOX_H
 #define SR_BASE_MAILBOX_H
@@ -28,10 +28,9 @@ struct sr_mailbox {
     size_t count_max;
     void (*wake)(void *arg);
     void *wake_arg;
-    /* For sr_mailbox_wait only. */
-    pthread_mutex_t mutex;
-    pthread_cond_t cond;
-    bool signalled;
+    atomic_size_t awaited;
+    atomic_bool is_woken; /* since the last take */
+    atomic_int waiter;    /* for sr_mailbox_wait only: a futex */
 };
 
 /* @count_max bounds what waits; @wake NULL means that the consumer uses sr_mailbox_wait. */
@@ -48,8 +47,20 @@ void sr_mailbox_post_always(struct sr_mailbox *box, struct sr_mail *mail);
  * bound. */
 void sr_mailbox_post_list(struct sr_mailbox *box, struct sr_mail *oldest);
 
+/* As sr_mailbox_post_always. But on a thread that works in turns, the consumer is woken when the
+ * turn ends: it finds all the mail of that turn, and does not take the processor from the producer
+ * halfway. The mailbox must be there until then. */
+void sr_mailbox_post_in_turn(struct sr_mailbox *box, struct sr_mail *mail);
+/* The calling thread works in turns from now on, or no longer. That ends a turn. */
+void sr_mailbox_work_in_turns(bool does);
+/* Wake the consumers of what this thread has posted. It must call this before it sleeps. */
+void sr_mailbox_end_turn(void);
+
 /* Consumer only: everything that waits, oldest first, linked by next; NULL if none. */
 struct sr_mail *sr_mailbox_take(struct sr_mailbox *box);
+/* Consumer only: from now on the end of a turn wakes it only when @count messages wait. It must
+ * look for fewer by itself. */
+void sr_mailbox_await(struct sr_mailbox *box, size_t count);
 /* Consumer only, with wake == NULL: block until something waits, sr_mailbox_kick is called, or
  * @timeout_ms (negative: no limit) has passed. */
 void sr_mailbox_wait(struct sr_mailbox *box, int64_t timeout_ms);

@@ -17,6 +17,7 @@
 #include "base/json_reader.h"
 #include "node/net/guests.h"
 #include "node/net/stream.h"
+#include "node/net/wake.h"
 #include "node/rpc/call_internal.h"
 #include "node/rpc/grpc.h"
 #include "node/rpc/rpc.h"
@@ -241,7 +242,7 @@ struct rpc_loop {
     struct sr_rpc_handler handler;
     pthread_t thread;
     uv_loop_t uv;
-    uv_async_t mail_async;
+    struct sr_wake mail_wake;
     uv_async_t control_async;
     uv_prepare_t prepare;
     uv_check_t check;

@@ -28,9 +28,9 @@ static void wake_loop(void *arg)
     uv_async_send(arg);
 }
 
-static void on_mail(uv_async_t *async)
+static void on_mail(void *arg)
 {
-    struct rpc_loop *loop = async->data;
+    struct rpc_loop *loop = arg;
     struct sr_mail *list = sr_mailbox_take(&loop->mailbox);
     if (list != NULL) {
         loop->handler.on_mail(loop->handler.arg, list);
@@ -129,7 +129,7 @@ void rpc_loop_flush(struct rpc_loop *loop)
         rpc_connection_flush(connection);
     }
     if (loop->dirty != NULL) {
-        uv_async_send(&loop->mail_async); /* there is more to send: begin another turn at once */
+        sr_wake_send(&loop->mail_wake); /* there is more to send: begin another turn at once */
     }
 }
 
@@ -161,6 +161,7 @@ static bool is_drained(const struct rpc_loop *loop)
 static void end_turn(struct rpc_loop *loop)
 {
     rpc_loop_flush(loop);
+    sr_mailbox_end_turn();
     if (!loop->drain_reported && is_drained(loop)) {
         report_drained(loop);
     }
@@ -247,19 +248,21 @@ int rpc_loop_init(struct rpc_loop *loop, struct sr_rpc *rpc, struct sr_err *err)
     if (failure != 0) {
         return sr_err_set(err, SR_NETWORK, "event loop: %s", uv_strerror(failure));
     }
-    sr_check(uv_async_init(&loop->uv, &loop->mail_async, on_mail) == 0);
+    if (!sr_wake_open(&loop->mail_wake, &loop->uv, on_mail, loop)) {
+        sr_check(uv_loop_close(&loop->uv) == 0);
+        return sr_err_set(err, SR_NETWORK, "event loop: too few file descriptors");
+    }
     sr_check(uv_async_init(&loop->uv, &loop->control_async, on_control) == 0);
     uv_prepare_init(&loop->uv, &loop->prepare);
     uv_check_init(&loop->uv, &loop->check);
     uv_timer_init(&loop->uv, &loop->tick);
     uv_timer_init(&loop->uv, &loop->deadline_timer);
-    loop->mail_async.data = loop;
     loop->control_async.data = loop;
     loop->prepare.data = loop;
     loop->check.data = loop;
     loop->tick.data = loop;
     loop->deadline_timer.data = loop;
-    sr_mailbox_init(&loop->mailbox, MAILBOX_COUNT_MAX, wake_loop, &loop->mail_async);
+    sr_mailbox_init(&loop->mailbox, MAILBOX_COUNT_MAX, sr_wake_send, &loop->mail_wake);
     sr_mailbox_init(&loop->control, CONTROL_COUNT_MAX, wake_loop, &loop->control_async);
     return SR_OK;
 }
@@ -269,8 +272,10 @@ void rpc_loop_run(struct rpc_loop *loop)
     uv_prepare_start(&loop->prepare, on_prepare);
     uv_check_start(&loop->check, on_check);
     uv_timer_start(&loop->tick, on_tick, TICK_MS, TICK_MS);
+    sr_mailbox_work_in_turns(true);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
-    on_mail(&loop->mail_async);
+    sr_mailbox_work_in_turns(false);
+    on_mail(loop);
 }
 
 static void close_handle(uv_handle_t *handle, void *arg)
@@ -293,7 +298,8 @@ void rpc_loop_close(struct rpc_loop *loop)
             sr_free(message);
         }
     }
-    on_mail(&loop->mail_async); /* the calls are gone, but their mail has to be freed */
+    on_mail(loop); /* the calls are gone, but their mail has to be freed */
+    sr_wake_close(&loop->mail_wake);
     uv_walk(&loop->uv, close_handle, NULL);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     sr_check(uv_loop_close(&loop->uv) == 0);

@@ -44,6 +44,58 @@ static void letters_come_out_in_order_and_wake_once(void **state)
     sr_mailbox_close(&box);
 }
 
+static void a_turn_wakes_at_its_end_and_delays_nobody_else(void **state)
+{
+    (void)state;
+    unsigned wakes = 0;
+    struct sr_mailbox box;
+    struct sr_mail mail[2];
+    sr_mailbox_init(&box, 2, count_wakes, &wakes);
+    sr_mailbox_work_in_turns(true);
+    sr_mailbox_post_in_turn(&box, &mail[0]);
+    sr_mailbox_post_in_turn(&box, &mail[1]);
+    assert_int_equal(wakes, 0);
+    sr_mailbox_end_turn();
+    assert_int_equal(wakes, 1);
+    assert_ptr_equal(sr_mailbox_take(&box)->next, &mail[1]);
+
+    sr_mailbox_post_in_turn(&box, &mail[0]);
+    sr_mailbox_post_always(&box, &mail[1]);
+    assert_int_equal(wakes, 2);
+    assert_non_null(sr_mailbox_take(&box));
+    sr_mailbox_work_in_turns(false);
+    assert_int_equal(wakes, 2); /* nothing is left to wake for */
+
+    sr_mailbox_post_in_turn(&box, &mail[0]);
+    assert_int_equal(wakes, 3);
+    assert_non_null(sr_mailbox_take(&box));
+    sr_mailbox_close(&box);
+}
+
+static void who_awaits_several_sleeps_until_they_are_there(void **state)
+{
+    (void)state;
+    unsigned wakes = 0;
+    struct sr_mailbox box;
+    struct sr_mail mail[2];
+    sr_mailbox_init(&box, 2, count_wakes, &wakes);
+    sr_mailbox_work_in_turns(true);
+    sr_mailbox_await(&box, 2);
+    for (unsigned i = 0; i < 2; i++) {
+        sr_mailbox_post_in_turn(&box, &mail[i]);
+        sr_mailbox_end_turn();
+        assert_int_equal(wakes, i);
+    }
+    assert_non_null(sr_mailbox_take(&box));
+    sr_mailbox_post_in_turn(&box, &mail[0]);
+    sr_mailbox_work_in_turns(false);
+    assert_int_equal(wakes, 1);
+    sr_mailbox_await(&box, 0);
+    assert_int_equal(wakes, 2);
+    assert_non_null(sr_mailbox_take(&box));
+    sr_mailbox_close(&box);
+}
+
 static void a_list_keeps_its_order_behind_what_waits(void **state)
 {
     (void)state;
@@ -130,6 +182,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(letters_come_out_in_order_and_wake_once),
+        cmocka_unit_test(a_turn_wakes_at_its_end_and_delays_nobody_else),
+        cmocka_unit_test(who_awaits_several_sleeps_until_they_are_there),
         cmocka_unit_test(a_list_keeps_its_order_behind_what_waits),
         cmocka_unit_test(many_threads_lose_nothing_and_keep_their_order),
         cmocka_unit_test(a_kick_ends_a_wait_without_mail),

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * An eventfd, and a flag that saves the system call while a wake-up is on its way.
+ */
+#include "node/net/wake.h"
+
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/check.h"
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    struct sr_wake *wake = poll->data;
+    eventfd_t count;
+    sr_check(status == 0 && events == UV_READABLE);
+    (void)eventfd_read(wake->fd, &count);
+    (void)atomic_exchange(&wake->is_sent, false);
+    wake->on_wake(wake->arg);
+}
+
+bool sr_wake_open(struct sr_wake *wake, uv_loop_t *loop, void (*on_wake)(void *arg), void *arg)
+{
+    *wake = (struct sr_wake){
+        .fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), .on_wake = on_wake, .arg = arg};
+    if (wake->fd < 0) {
+        return false;
+    }
+    sr_check(uv_poll_init(loop, &wake->poll, wake->fd) == 0);
+    wake->poll.data = wake;
+    sr_check(uv_poll_start(&wake->poll, UV_READABLE, on_readable) == 0);
+    return true;
+}
+
+void sr_wake_send(void *wake)
+{
+    struct sr_wake *own = wake;
+    if (!atomic_exchange(&own->is_sent, true)) {
+        sr_check(eventfd_write(own->fd, 1) == 0);
+    }
+}
+
+void sr_wake_close(struct sr_wake *wake)
+{
+    atomic_store(&wake->is_sent, true); /* what the loop does while it closes sends nothing */
+    uv_close((uv_handle_t *)&wake->poll, NULL);
+    (void)close(wake->fd);
+}
