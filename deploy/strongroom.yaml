@@ -74,7 +74,7 @@ client:
     certificate: /etc/strongroom/tls/n1.crt # PEM chain, the node's own first
     private_key: /etc/strongroom/tls/n1.key # PEM, readable by its owner only
     ca: /etc/strongroom/tls/ca.crt # PEM: who may come in
-  # Event loops, a thread each, 0 to 8. 0: one a core, at most 8.
+  # Event loops, a thread each, 0 to 8. 0: one for two cores, at most 8.
   loops: 0
   # Open connections, 1 to 10000, of about 100 KiB each. More are closed at once. One host gets three
   # quarters of them. They need as many open files, and 704 for the rest of the node (LimitNOFILE).
@@ -103,6 +103,10 @@ peer:
   election_timeout_ms: 1000
   # How often timeouts are looked at, 5 to 1000, at most a third of election_timeout_ms.
   tick_ms: 50
+  # While eight or more writes are under way, a write may wait this long for others, so that they share
+  # an entry of the log, 0 to 20. One that comes to a follower may wait there, and on the leader again.
+  # 0 is for who has processors to spare, and counts each millisecond.
+  commit_delay_ms: 1
   # Where members are, whatever the cluster says: only for when so many have moved that it cannot be told
   # any more (docs/operations/change-address.md).
   # places:
@@ -131,6 +135,9 @@ storage:
   # The database's index is brought up to date in larger pieces of this many entries, 16 to
   # 10000000. More means less written per change, 300 bytes of memory for each, and a longer start.
   unindexed_entries: 200000
+  # The Raft log is written past the page cache, in sectors of 512 bytes, where the disk takes that. Some
+  # disks with larger sectors take it, but slowly. If the log's syncs are slow, try true.
+  log_buffered: false
   # With less free disk than this, puts are refused, and deletes, compaction and reads go on, 0 to
   # 1 TiB: room to clean up in.
   disk_reserve_bytes: 268435456

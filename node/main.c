@@ -52,6 +52,7 @@ static void on_signal(int number)
 /* Let the next start check all data. */
 static void suspect_data(void)
 {
+    alarm(2); /* ends the process if the disk does not answer: the other threads still serve */
     const char *dir = data_dir;
     if (dir != NULL) {
         sr_suspect_mark(dir);

@@ -6,6 +6,7 @@
 #include "node/storage.h"
 
 #include <inttypes.h>
+#include <uv.h>
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -30,6 +31,13 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
     }
     return sr_err_set(err, SR_REFUSED, "cluster.feature_level is %u, but the cluster acts at %u",
                       level, needed);
+}
+
+static uint64_t memory_bytes(void)
+{
+    uint64_t limit = uv_get_constrained_memory(); /* of a container; 0: none */
+    uint64_t total = uv_get_total_memory();
+    return limit > 0 && limit < total ? limit : total;
 }
 
 /* The opens have checked all pages and all segments. That leaves the records. */
@@ -61,6 +69,7 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
         .member_id = dir->member_id,
         .must_exist = dir->started,
         .check_bytes_max = check_bytes_max,
+        .memory_bytes = memory_bytes(),
         .map_bytes = config->storage.map_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
         .index_buffer_entries_max = config->storage.unindexed_entries,
@@ -73,10 +82,12 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
         .keyring = dir->keyring,
         .cluster_id = dir->cluster_id,
         .member_id = dir->member_id,
+        .is_buffered = config->storage.log_buffered,
         .segment_bytes = config->storage.log_segment_bytes,
         .check_bytes_max = check_bytes_max,
     };
     struct sr_install_options installation = {.store = store, .log = log};
+    installation.store.check_bytes_max = 0; /* all of a new state, before the old one goes */
     int status = sr_install(dir, &installation, err);
     if (status != SR_OK) {
         return status;

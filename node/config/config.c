@@ -139,7 +139,7 @@ void sr_config_set_members(struct sr_config *config, struct sr_config_member *me
 unsigned sr_config_client_loops(const struct sr_config *config, unsigned max)
 {
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    unsigned count = config->client.loops != 0 ? config->client.loops : (unsigned)cores;
+    unsigned count = config->client.loops != 0 ? config->client.loops : (unsigned)cores / 2;
     return count < 1 ? 1 : count > max ? max : count;
 }
 

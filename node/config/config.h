@@ -67,6 +67,7 @@ struct sr_config {
         char *listen;
         struct sr_config_tls tls;
         unsigned election_timeout_ms; /* default 1000 */
+        unsigned commit_delay_ms;     /* default 1 */
         unsigned tick_ms;             /* default 50 */
         struct sr_config_place {
             char *name;
@@ -89,6 +90,7 @@ struct sr_config {
         uint64_t log_segment_bytes;      /* default 16 MiB */
         uint64_t log_keep_bytes;         /* default 1 GiB */
         uint64_t log_keep_entries;       /* default 2,000,000; 0: no bound */
+        bool log_buffered;
         uint64_t start_check_bytes;      /* default 64 MiB; 0: a start checks everything */
         uint64_t scrub_bytes_per_second; /* default 8 MiB */
         uint64_t scrub_interval_ms;      /* default a day */
@@ -119,7 +121,7 @@ void sr_config_free(struct sr_config *config); /* NULL is fine */
  * present entry, with the same pointers; the other present entries are freed. */
 void sr_config_set_members(struct sr_config *config, struct sr_config_member *members,
                            unsigned count);
-/* How many client loops to run: client.loops, or one for each core when that is 0; at most @max. */
+/* How many client loops to run: client.loops, or one for two cores when that is 0; at most @max. */
 unsigned sr_config_client_loops(const struct sr_config *config, unsigned max);
 /* This node's own entry. */
 const struct sr_config_member *sr_config_self(const struct sr_config *config);

@@ -27,6 +27,14 @@
 #define IF_GIVEN  CYAML_FLAG_OPTIONAL
 #define BY_NAME   (CYAML_FLAG_OPTIONAL | CYAML_FLAG_STRICT)
 
+/* libcyaml's own booleans read every unknown word as true: "disabled", "nope", "flase". */
+static const cyaml_strval_t truths[] = {
+    {"true", true},   {"True", true},   {"TRUE", true},     {"yes", true},
+    {"Yes", true},    {"on", true},     {"enable", true},   {"1", true},
+    {"false", false}, {"False", false}, {"FALSE", false},   {"no", false},
+    {"No", false},    {"off", false},   {"disable", false}, {"0", false}};
+#define FIELD_BOOL(of, name) CYAML_FIELD_ENUM(#name, BY_NAME, of, name, truths, COUNT(truths))
+
 static const cyaml_schema_field_t tls_fields[] = {
     CYAML_FIELD_STRING_PTR("certificate", REQUIRED, struct sr_config_tls, certificate, 1, TEXT_MAX),
     CYAML_FIELD_STRING_PTR("private_key", REQUIRED, struct sr_config_tls, private_key, 1, TEXT_MAX),
@@ -92,6 +100,7 @@ static const cyaml_schema_field_t peer_fields[] = {
     CYAML_FIELD_STRING_PTR("listen", REQUIRED, PEER, listen, 1, TEXT_MAX),
     CYAML_FIELD_MAPPING("tls", CYAML_FLAG_DEFAULT, PEER, tls, tls_fields),
     CYAML_FIELD_UINT("election_timeout_ms", IF_GIVEN, PEER, election_timeout_ms),
+    CYAML_FIELD_UINT("commit_delay_ms", IF_GIVEN, PEER, commit_delay_ms),
     CYAML_FIELD_UINT("tick_ms", IF_GIVEN, PEER, tick_ms),
     CYAML_FIELD_SEQUENCE("places", OPTIONAL, PEER, places, &place_value, 1, SR_MEMBERS_MAX),
     CYAML_FIELD_END};
@@ -111,6 +120,7 @@ static const cyaml_schema_field_t storage_fields[] = {
     CYAML_FIELD_UINT("log_segment_bytes", IF_GIVEN, STORAGE, log_segment_bytes),
     CYAML_FIELD_UINT("log_keep_bytes", IF_GIVEN, STORAGE, log_keep_bytes),
     CYAML_FIELD_UINT("log_keep_entries", IF_GIVEN, STORAGE, log_keep_entries),
+    FIELD_BOOL(STORAGE, log_buffered),
     CYAML_FIELD_UINT("start_check_bytes", IF_GIVEN, STORAGE, start_check_bytes),
     CYAML_FIELD_UINT("scrub_bytes_per_second", IF_GIVEN, STORAGE, scrub_bytes_per_second),
     CYAML_FIELD_UINT("scrub_interval_ms", IF_GIVEN, STORAGE, scrub_interval_ms),
@@ -135,14 +145,6 @@ static const cyaml_strval_t formats[] = {{"logfmt", SR_LOG_LOGFMT}, {"json", SR_
 static const cyaml_schema_field_t log_fields[] = {
     CYAML_FIELD_ENUM("level", BY_NAME, LOG, level, levels, COUNT(levels)),
     CYAML_FIELD_ENUM("format", BY_NAME, LOG, format, formats, COUNT(formats)), CYAML_FIELD_END};
-
-/* libcyaml's own booleans read every unknown word as true: "disabled", "nope", "flase". */
-static const cyaml_strval_t truths[] = {
-    {"true", true},   {"True", true},   {"TRUE", true},     {"yes", true},
-    {"Yes", true},    {"on", true},     {"enable", true},   {"1", true},
-    {"false", false}, {"False", false}, {"FALSE", false},   {"no", false},
-    {"No", false},    {"off", false},   {"disable", false}, {"0", false}};
-#define FIELD_BOOL(of, name) CYAML_FIELD_ENUM(#name, BY_NAME, of, name, truths, COUNT(truths))
 
 static const cyaml_strval_t locks[] = {{"none", SR_TARGET_LOCK_NONE},
                                        {"governance", SR_TARGET_LOCK_GOVERNANCE},

@@ -54,7 +54,7 @@ void sr_origins_answer(const struct sr_origins *origins, uint64_t origin, uint64
     answer->sequence = sequence;
     answer->error = error;
     answer->index = index;
-    sr_mailbox_post_always(mailbox, &answer->mail);
+    sr_mailbox_post_in_turn(mailbox, &answer->mail);
 }
 
 void sr_origins_answer_read(const struct sr_origins *origins, struct sr_read *read,
@@ -69,7 +69,7 @@ void sr_origins_answer_read(const struct sr_origins *origins, struct sr_read *re
         answer->leases = read->leases;
         answer->lease_count = read->lease_count;
         read->leases = NULL;
-        sr_mailbox_post_always(mailbox, &answer->mail);
+        sr_mailbox_post_in_turn(mailbox, &answer->mail);
     }
     sr_read_free(read);
 }

@@ -227,7 +227,7 @@ static void *flush_main(void *arg)
     struct sr_applier *applier = arg;
     while (!atomic_load(&applier->stop_flush) && !atomic_load(&applier->failed)) {
         bool done = flush_once(applier);
-        if (done && sr_store_compaction_pending(applier->options.store)) {
+        if (done && sr_store_has_work(applier->options.store)) {
             continue;
         }
         sr_mailbox_wait(&applier->flush_kicks, FLUSH_IDLE_MS);
@@ -295,7 +295,7 @@ void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
     }
     atomic_fetch_add(&applier->backlog_entries, 1);
     atomic_fetch_add(&applier->backlog_bytes, size);
-    sr_mailbox_post_always(&applier->entries, &entry->mail);
+    sr_mailbox_post_in_turn(&applier->entries, &entry->mail);
 }
 
 void sr_applier_flush(struct sr_applier *applier, uint64_t index)

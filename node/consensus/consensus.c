@@ -80,6 +80,7 @@ static int start_core(struct sr_consensus *consensus, const struct sr_consensus_
         .joins = options->joins,
         .recalls = options->feature_level >= SR_FEATURE_LEVEL_TRUST,
         .election_timeout_ms = options->election_timeout_ms,
+        .commit_delay_ms = options->commit_delay_ms,
         .log_state = options->log_state,
         .log_bytes = sr_raftlog_disk_bytes(options->log),
         .log_keep_bytes = options->log_keep_bytes,
@@ -146,7 +147,7 @@ static void start_threads(struct sr_consensus *consensus)
     struct sr_applier_options applier = {
         .store = consensus->options.store,
         .origins = consensus->options.origins,
-        .on_applied = sr_consensus_wake,
+        .on_applied = sr_consensus_applied,
         .on_durable = sr_consensus_wake,
         .on_failure = sr_consensus_fail,
         .arg = consensus,
@@ -290,10 +291,9 @@ void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member)
  * leads. A loop that is only busy does not count. */
 static bool does_loop_hang(const struct sr_consensus *consensus)
 {
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000u;
+    uint64_t patience_ms = 2 * consensus->options.election_timeout_ms + consensus->options.tick_ms;
     return sr_raftlog_waits_ms(consensus->options.log) >= SR_DISK_PATIENCE_MS &&
-           now_ms > atomic_load(&consensus->info_at_ms) +
-                        2 * consensus->options.election_timeout_ms + consensus->options.tick_ms;
+           sr_clock_monotonic_ns() / 1000000u > atomic_load(&consensus->info_at_ms) + patience_ms;
 }
 
 /* Whether a new write would wait in vain. No write is answered before our own log has it. If
@@ -322,7 +322,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
         return false;
     }
     sr_gauge_add(&consensus->metrics.proposals_waiting, 1);
-    sr_mailbox_post_always(&consensus->proposals, &proposal->mail);
+    sr_mailbox_post_in_turn(&consensus->proposals, &proposal->mail);
     return true;
 }
 
@@ -337,7 +337,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
         atomic_fetch_sub(&consensus->reads_waiting, 1);
         return false;
     }
-    sr_mailbox_post_always(&consensus->reads, &read->mail);
+    sr_mailbox_post_in_turn(&consensus->reads, &read->mail);
     return true;
 }
 
@@ -374,6 +374,10 @@ void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus
     pthread_mutex_lock(consensus->info_mutex);
     *ret_info = consensus->info;
     pthread_mutex_unlock(consensus->info_mutex);
+    uint64_t applied = atomic_load(&consensus->applied);
+    if (applied > ret_info->applied_index && applied <= ret_info->commit_index) {
+        ret_info->applied_index = applied;
+    }
     if (does_loop_hang(consensus)) {
         ret_info->leader = 0;
         ret_info->is_leader = false;

@@ -122,6 +122,8 @@ static void env_apply_backlog(void *arg, size_t *ret_entries, size_t *ret_bytes)
 {
     struct sr_consensus *consensus = arg;
     sr_applier_backlog(consensus->applier, ret_entries, ret_bytes);
+    atomic_store(&consensus->is_backed_up,
+                 *ret_entries > SR_APPLY_ENTRIES_MAX / 2 || *ret_bytes > SR_APPLY_BYTES_MAX / 2);
 }
 
 static uint64_t env_durable_index(void *arg)

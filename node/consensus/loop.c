@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "storage/state/cluster.h"
 
 static void take_proposals(struct sr_consensus *consensus)
 {
@@ -44,16 +45,20 @@ static void take_done(struct sr_consensus *consensus)
     }
 }
 
-static void on_wake(uv_async_t *wake)
+static void take_applied(struct sr_consensus *consensus)
 {
-    struct sr_consensus *consensus = wake->data;
+    uint64_t applied = sr_store_applied_index(consensus->options.store);
+    sr_consensus_record_sync(consensus); /* at least as of there */
+    sr_core_applied(consensus->core, applied);
+}
+
+static void on_wake(void *arg)
+{
+    struct sr_consensus *consensus = arg;
     if (atomic_load(&consensus->failed)) {
         return; /* what waits is answered when the node stops, in a moment */
     }
     take_done(consensus);
-    uint64_t applied = sr_store_applied_index(consensus->options.store);
-    sr_consensus_record_sync(consensus); /* at least as of there */
-    sr_core_applied(consensus->core, applied);
     sr_core_log_full(consensus->core, atomic_load(&consensus->log_full));
     if (atomic_load(&consensus->stepping_down)) {
         sr_core_step_down(consensus->core);
@@ -66,7 +71,6 @@ static void on_wake(uv_async_t *wake)
     if (member != 0) {
         sr_core_move_leader(consensus->core, member);
     }
-    take_proposals(consensus);
     take_reads(consensus);
 }
 
@@ -125,6 +129,7 @@ static void close_most(struct sr_consensus *consensus)
 {
     struct sr_peers *peers = consensus->peers;
     close_handle((uv_handle_t *)&consensus->tick);
+    close_handle((uv_handle_t *)&consensus->gather);
     close_handle((uv_handle_t *)&consensus->turn);
     consensus->peers = NULL;
     if (peers == NULL) {
@@ -134,25 +139,61 @@ static void close_most(struct sr_consensus *consensus)
     }
 }
 
+static void on_gathered(uv_timer_t *timer)
+{
+    (void)timer;
+}
+
+/* While commands gather, the loop sleeps until all have come, or their time is up. */
+static void await_proposals(struct sr_consensus *consensus)
+{
+    size_t missing = sr_core_gathers(consensus->core);
+    sr_mailbox_await(&consensus->proposals, missing);
+    if (missing == 0) {
+        (void)uv_timer_stop(&consensus->gather);
+    } else {
+        unsigned ms = sr_core_gathers_ms(consensus->core);
+        sr_check(uv_timer_start(&consensus->gather, on_gathered, ms, 0) == 0);
+    }
+}
+
 static void on_turn(uv_prepare_t *turn)
 {
     struct sr_consensus *consensus = turn->data;
     if (atomic_load(&consensus->stopping)) {
+        sr_mailbox_work_in_turns(false);
         close_most(consensus);
         return;
     }
     if (atomic_load(&consensus->failed)) {
+        sr_mailbox_end_turn();
         return;
     }
+    take_applied(consensus);
+    take_proposals(consensus);
     sr_core_turn_end(consensus->core);
+    await_proposals(consensus);
     sr_peers_flush(consensus->peers);
     publish_info(consensus);
+    sr_mailbox_end_turn(); /* last: followers have the longer way to their disks */
 }
 
 void sr_consensus_wake(void *arg)
 {
     struct sr_consensus *consensus = arg;
-    sr_check(uv_async_send(&consensus->wake) == 0);
+    sr_wake_send(&consensus->wake);
+}
+
+void sr_consensus_applied(void *arg)
+{
+    struct sr_consensus *consensus = arg;
+    uint64_t epoch = sr_store_cluster_epoch(consensus->options.store);
+    atomic_store(&consensus->applied, sr_store_applied_index(consensus->options.store));
+    if (atomic_load(&consensus->reads_waiting) > 0 || atomic_load(&consensus->is_backed_up) ||
+        epoch != consensus->applied_epoch) {
+        sr_consensus_wake(consensus);
+    }
+    consensus->applied_epoch = epoch;
 }
 
 int sr_consensus_loop_open(struct sr_consensus *consensus)
@@ -160,10 +201,13 @@ int sr_consensus_loop_open(struct sr_consensus *consensus)
     if (uv_loop_init(&consensus->loop) != 0) {
         return SR_LIMIT; /* of file descriptors */
     }
-    sr_check(uv_async_init(&consensus->loop, &consensus->wake, on_wake) == 0);
+    if (!sr_wake_open(&consensus->wake, &consensus->loop, on_wake, consensus)) {
+        sr_check(uv_loop_close(&consensus->loop) == 0);
+        return SR_LIMIT;
+    }
     sr_check(uv_timer_init(&consensus->loop, &consensus->tick) == 0);
+    sr_check(uv_timer_init(&consensus->loop, &consensus->gather) == 0);
     sr_check(uv_prepare_init(&consensus->loop, &consensus->turn) == 0);
-    consensus->wake.data = consensus;
     consensus->tick.data = consensus;
     consensus->turn.data = consensus;
     return SR_OK;
@@ -172,6 +216,8 @@ int sr_consensus_loop_open(struct sr_consensus *consensus)
 static void run_loop(void *arg)
 {
     struct sr_consensus *consensus = arg;
+    pthread_setname_np(pthread_self(), "sr-consensus");
+    sr_mailbox_work_in_turns(true);
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
 }
 
@@ -197,7 +243,7 @@ void sr_consensus_loop_close(struct sr_consensus *consensus)
         close_most(consensus); /* it never ran */
         uv_run(&consensus->loop, UV_RUN_DEFAULT);
     }
-    close_handle((uv_handle_t *)&consensus->wake);
+    sr_wake_close(&consensus->wake);
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
     sr_check(uv_loop_close(&consensus->loop) == 0);
 }

@@ -12,6 +12,7 @@
 #include "node/consensus/consensus.h"
 #include "node/consensus/core/core.h"
 #include "node/consensus/writer.h"
+#include "node/net/wake.h"
 
 /* A member that this node is linked to; see record.c. */
 struct sr_consensus_link {
@@ -61,8 +62,9 @@ struct sr_consensus {
 
     uv_loop_t loop;
     uv_thread_t thread;
-    uv_async_t wake;
+    struct sr_wake wake;
     uv_timer_t tick;
+    uv_timer_t gather; /* only there to cause a turn */
     uv_prepare_t turn;
 
     /* Into the loop. */
@@ -79,6 +81,10 @@ struct sr_consensus {
     _Atomic uint64_t move_leader_to; /* 0: nobody */
     atomic_bool stopping;            /* new calls are refused */
     atomic_bool failed;
+
+    _Atomic uint64_t applied; /* by the storage thread; the loop may not know yet */
+    uint64_t applied_epoch;   /* of the cluster record; storage thread only */
+    atomic_bool is_backed_up; /* the loop may wait for the backlog of entries to shrink */
 
     /* Out of it. */
     pthread_mutex_t *info_mutex; /* a pointer: readers of a const struct lock it, too */
@@ -149,5 +155,8 @@ void sr_consensus_loop_stop(struct sr_consensus *consensus);
 void sr_consensus_loop_close(struct sr_consensus *consensus);
 /* Wake the loop: mailboxes call this. */
 void sr_consensus_wake(void *arg);
+/* Storage thread: entries were applied. This wakes the loop only if something waits for that.
+ * Otherwise it learns of them in its next turn. */
+void sr_consensus_applied(void *arg);
 
 #endif

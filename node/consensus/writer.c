@@ -22,7 +22,7 @@ struct sr_writer {
     struct sr_mailbox pause; /* the writer waits here on a full disk; it is only kicked */
     atomic_bool stop;
     atomic_bool failed;
-    atomic_bool prepare; /* asks the worker for a segment */
+    atomic_bool prepare; /* asks the worker for a segment, until it has tried */
 };
 
 static void fail_writer(struct sr_writer *writer, const struct sr_err *err)
@@ -95,7 +95,8 @@ static void *writer_main(void *arg)
             sr_mailbox_wait(&writer->ops, -1);
         } else if (!idle(writer)) {
             write_group(writer, list);
-            if (sr_raftlog_wants_prepare(writer->options.log)) {
+            if (sr_raftlog_wants_prepare(writer->options.log) && !atomic_load(&writer->prepare)) {
+                sr_raftlog_hurry(writer->options.log, false);
                 atomic_store(&writer->prepare, true);
                 sr_mailbox_kick(&writer->tasks);
             }
@@ -135,11 +136,12 @@ static void *worker_main(void *arg)
     struct sr_writer *writer = arg;
     while (!atomic_load(&writer->stop)) {
         struct sr_mail *list = sr_mailbox_take(&writer->tasks);
-        bool preparing = atomic_exchange(&writer->prepare, false);
-        if (preparing && !idle(writer)) {
-            prepare(writer);
-        }
+        bool preparing = atomic_load(&writer->prepare) && !idle(writer);
         do_tasks(writer, list);
+        if (preparing) {
+            prepare(writer);
+            atomic_store(&writer->prepare, false);
+        }
         if (list == NULL && !preparing) {
             sr_mailbox_wait(&writer->tasks, -1);
         }
@@ -166,6 +168,7 @@ struct sr_writer *sr_writer_start(const struct sr_writer_options *options)
 void sr_writer_stop(struct sr_writer *writer)
 {
     atomic_store(&writer->stop, true);
+    sr_raftlog_hurry(writer->options.log, true);
     sr_mailbox_kick(&writer->ops);
     sr_mailbox_kick(&writer->pause);
     sr_mailbox_kick(&writer->tasks);
@@ -181,10 +184,13 @@ void sr_writer_stop(struct sr_writer *writer)
 
 void sr_writer_op(struct sr_writer *writer, struct sr_core_op *op)
 {
-    sr_mailbox_post_always(&writer->ops, &op->mail);
+    sr_mailbox_post_in_turn(&writer->ops, &op->mail);
 }
 
 void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task)
 {
+    if (task->kind == SR_CORE_FETCH) {
+        sr_raftlog_hurry(writer->options.log, true); /* a follower waits */
+    }
     sr_mailbox_post_always(&writer->tasks, &task->mail);
 }

@@ -34,7 +34,7 @@ if os.environ.get("STRONGROOM_FAULTS"):
     ALL_FAULTS = [getattr(faults, name) for name in os.environ["STRONGROOM_FAULTS"].split(",")]
 NEED_DISKS = (*faults.DISK_FAULTS, faults.freeze_all_for_long)
 SMALL = {"memtable_entries": 2000, "unindexed_entries": 4000, "log_segment_bytes": 256 << 10,
-         "log_keep_bytes": 0}
+         "log_keep_bytes": 0, "start_check_bytes": 1, "scrub_interval_ms": 10000}
 
 no_network = why_not()
 needs_network = pytest.mark.skipif(no_network is not None,

@@ -163,6 +163,7 @@ static bool start_core(struct member *member, const struct sr_raftlog_state *sta
         .recalls = true,
         .recall_patience_ms = RECALL_MS,
         .election_timeout_ms = ELECTION_MS,
+        .commit_delay_ms = 1,
         .log_state = *state,
         .log_bytes = sr_raftlog_disk_bytes(member->log),
         .log_keep_bytes = member->sizes.keep_bytes,

@@ -1,7 +1,7 @@
 # It needs neither threads nor a loop nor a network: tests and the simulator link it alone.
 strongroom_library(sr_consensus_core
     SOURCES batch.c boot.c catch_up.c changes.c commits.c configuration.c core.c doubt.c election.c
-        forward.c fsm.c heap.c leadership.c leases.c log_begin.c marks.c members.c membership.c
+        forward.c fsm.c gather.c heap.c leadership.c leases.c log_begin.c marks.c members.c membership.c
         progress.c raft_decode.c raft_decode_append.c raft_encode.c raft_io.c reads.c
         reads_leader.c recall.c retention.c snapshot_metadata.c snapshots.c space.c task.c
         unsettled.c

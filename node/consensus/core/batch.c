@@ -16,7 +16,7 @@
  * was lost on its way to the earlier leader (unsettled.c).
  *
  * While entries_in_flight entries are not yet committed, further commands gather. So load makes
- * entries larger, not more.
+ * entries larger, not more. Under load they also wait a moment for each other (gather.h).
  */
 #include "proto/batch.h"
 #include "base/alloc.h"
@@ -54,7 +54,9 @@ void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal)
         sr_core_proposal_refuse(core, proposal, SR_API_REQUEST_TOO_LARGE);
         return;
     }
-    proposal->deadline_ms = core->env.now_ns(core->env.arg) / 1000000u + SR_REQUEST_TIMEOUT_MS;
+    uint64_t now_ns = core->env.now_ns(core->env.arg);
+    sr_gather_came(&core->batches.gather, 1, proposal->command.size, now_ns);
+    proposal->deadline_ms = now_ns / 1000000u + SR_REQUEST_TIMEOUT_MS;
     sr_core_list_push(&core->batches.own, &proposal->mail);
 }
 
@@ -130,6 +132,10 @@ static void propose_one(struct sr_core *core)
     struct sr_core_batch *batch = sr_zalloc(sizeof(*batch));
     struct sr_core_list taken = {0};
     struct sr_buf entry = {0};
+    const struct sr_gather *gather = &batches->gather;
+    size_t bytes = gather->waiting_bytes + gather->waiting * COMMAND_HEADER_BYTES;
+    sr_buf_reserve(&entry,
+                   bytes < SR_BATCH_BYTES_MAX ? bytes : 0); /* or it is copied as it grows */
     sr_batch_begin(&entry, raft_current_term(&core->raft));
     if (batches->own_first) {
         add_own(core, batch, &entry);
@@ -137,6 +143,8 @@ static void propose_one(struct sr_core *core)
     add_forwarded(core, &taken, &entry);
     add_own(core, batch, &entry);
     batches->own_first = !batches->own_first;
+    batch->forwarded = (uint32_t)sr_batch_count(&entry) - batch->commands;
+    sr_gather_left(&batches->gather);
     submit(core, batch, &entry);
     for (struct sr_mail *mail = sr_core_list_pop(&taken); mail != NULL;
          mail = sr_core_list_pop(&taken)) {
@@ -153,6 +161,17 @@ static bool has_room(const struct sr_core *core)
     return !core->log_full && entries < SR_APPLY_ENTRIES_MAX && bytes < SR_APPLY_BYTES_MAX;
 }
 
+size_t sr_core_gathers(const struct sr_core *core)
+{
+    return sr_gather_missing(&core->batches.gather, core->turn_ns);
+}
+
+unsigned sr_core_gathers_ms(const struct sr_core *core)
+{
+    sr_check(core->batches.gather.until_ns > core->turn_ns);
+    return (unsigned)((core->batches.gather.until_ns - core->turn_ns + 999999) / 1000000);
+}
+
 void sr_core_batches_propose(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;
@@ -162,7 +181,8 @@ void sr_core_batches_propose(struct sr_core *core)
     }
     while (sr_core_leads(core) && raft_transferee(&core->raft) == 0 && !core->transfer_wait.waits &&
            (batches->own.head != NULL || batches->forwarded.head != NULL) &&
-           batches->in_flight < core->options.entries_in_flight && has_room(core)) {
+           batches->in_flight < core->options.entries_in_flight && has_room(core) &&
+           sr_core_gathers(core) == 0) {
         propose_one(core);
     }
 }
@@ -195,8 +215,9 @@ void sr_core_batch_refuse(struct sr_core *core, struct sr_core_batch *batch,
 void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch)
 {
     sr_count(&core->metrics->proposals_committed, batch->commands);
+    uint64_t now_ns = core->env.now_ns(core->env.arg);
+    sr_gather_committed(&core->batches.gather, batch->commands + batch->forwarded, now_ns);
     if (batch->queued) {
-        uint64_t now_ns = core->env.now_ns(core->env.arg);
         sr_histogram_observe(&core->metrics->commit_duration, now_ns - batch->started_ns);
     }
     for (struct sr_mail *mail = sr_core_list_pop(&batch->proposals); mail != NULL;

@@ -155,7 +155,7 @@ void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task)
         peer->catch_up.next = peer->catch_up.taken + 1;
     } else if (task->status == SR_NOT_FOUND) {
         need_snapshot(core, peer, task->index);
-    } else if (task->status == SR_NO_SPACE) {
+    } else if (task->status == SR_NO_SPACE || task->status == SR_LIMIT) {
         try_later(core, peer, task->index);
     } else if (task->status != SR_OK) {
         sr_err_prefix(&task->err, "read log for a follower");

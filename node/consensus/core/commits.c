@@ -10,9 +10,12 @@
  * its commit index no further than that.
  *
  * libraft also answers most results with an empty message, before it has looked at what they
- * commit. Outside of a tick nobody needs those, so they are not sent.
+ * commit. Outside of a tick nobody needs those, so they are not sent. Neither is the follower's
+ * answer to the news of a commit, if it has just said the same.
  */
 #include "node/consensus/core/internal.h"
+
+#define JUST_MS 4 /* less than any tick */
 
 void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index)
 {
@@ -34,6 +37,23 @@ bool sr_core_commits_sent(const struct sr_core *core, struct sr_core_peer *peer,
     }
     peer->told_term = append->term;
     peer->told_commit = reach(peer, append->leader_commit);
+    return true;
+}
+
+bool sr_core_commits_answered(const struct sr_core *core, struct sr_core_peer *peer,
+                              const struct raft_append_entries_result *result)
+{
+    if (result->rejected != 0) {
+        return true;
+    }
+    if (peer->has_noticed && result->term == peer->accepted_term &&
+        result->last_log_index == peer->accepted_index &&
+        core->now_ms - peer->accepted_ms < JUST_MS) {
+        return false;
+    }
+    peer->accepted_term = result->term;
+    peer->accepted_index = result->last_log_index;
+    peer->accepted_ms = core->now_ms;
     return true;
 }
 

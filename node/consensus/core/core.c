@@ -65,6 +65,7 @@ static void take_options(struct sr_core *core, const struct sr_core_options *opt
     core->options.recalls = options->recalls && sr_core_guarded(core, SR_GUARD_RECALL);
     core->metrics = options->metrics;
     core->env = options->env;
+    core->batches.gather.delay_ns = options->commit_delay_ms * UINT64_C(1000000);
     if (core->options.snapshot_bytes == 0) {
         core->options.snapshot_bytes = SNAPSHOT_BYTES;
     }
@@ -288,7 +289,8 @@ void sr_core_turn_end(struct sr_core *core)
     if (core->failed) {
         return;
     }
-    refresh(core);
+    core->turn_ns = core->env.now_ns(core->env.arg);
+    core->now_ms = core->turn_ns / 1000000u;
     sr_core_election_turn(core);
     sr_core_members_turn(core);
     sr_core_leadership_notice(core);

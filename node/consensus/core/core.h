@@ -133,6 +133,7 @@ struct sr_core_options {
     bool recalls; /* members tell each other what they remember: recall.c */
     unsigned recall_patience_ms; /* 0: SR_RECALL_PATIENCE_MS */
     unsigned election_timeout_ms;
+    unsigned commit_delay_ms; /* see gather.h */
     struct sr_raftlog_state log_state;
     uint64_t log_bytes;         /* on disk at open */
     uint64_t log_keep_bytes;    /* see struct sr_consensus_options */
@@ -212,6 +213,10 @@ void sr_core_set_members(struct sr_core *core, const struct sr_core_member *memb
  * sr_core_set_members. */
 void sr_core_set_learned(struct sr_core *core, const uint64_t *members, size_t count);
 void sr_core_turn_end(struct sr_core *core);
+/* After the end of a turn: for how many more commands others wait (gather.h). If that is not 0,
+ * another turn is due after sr_core_gathers_ms at the latest. */
+size_t sr_core_gathers(const struct sr_core *core);
+unsigned sr_core_gathers_ms(const struct sr_core *core);
 
 /* See sr_consensus_progress. @ret_at_ms: when the leader said it; 0: never. */
 size_t sr_core_progress(const struct sr_core *core, struct sr_member_progress out[SR_MEMBERS_MAX],

@@ -79,6 +79,7 @@ static bool forward_one(struct sr_core *core, struct sr_core_peer *leader)
     batch->next = batches->list;
     batches->list = batch;
     batches->forwards++;
+    sr_gather_left(&batches->gather);
     return true;
 }
 
@@ -90,7 +91,7 @@ void sr_core_forward(struct sr_core *core)
         return;
     }
     while (batches->own.head != NULL && batches->forwards < SR_CORE_FORWARDS_MAX &&
-           forward_one(core, leader)) {
+           sr_core_gathers(core) == 0 && forward_one(core, leader)) {
     }
 }
 
@@ -216,6 +217,8 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
     forwarded->lengths =
         sr_memdup(forward->lengths, forwarded->count * sizeof(*forwarded->lengths));
     sr_buf_append(&forwarded->payload, frame->payload.data, frame->payload.size);
+    sr_gather_came(&batches->gather, forwarded->count, forwarded->payload.size,
+                   core->env.now_ns(core->env.arg));
     batches->forwarded_count++;
     batches->forwarded_bytes += forwarded->payload.size;
     sr_core_list_push(&batches->forwarded, &forwarded->mail);

@@ -239,6 +239,9 @@ void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index);
 /* Whether to send libraft's @append. If so, note what it tells @peer. */
 bool sr_core_commits_sent(const struct sr_core *core, struct sr_core_peer *peer,
                           const struct raft_append_entries *append);
+/* libraft wants to send @result to @peer. False: there is no need. */
+bool sr_core_commits_answered(const struct sr_core *core, struct sr_core_peer *peer,
+                              const struct raft_append_entries_result *result);
 void sr_core_commits_turn(struct sr_core *core);
 
 /* doubt.c */

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "node/consensus/core/core.h"
+#include "node/consensus/core/gather.h"
 #include "node/consensus/core/list.h"
 #include "node/consensus/core/marks.h"
 #include "proto/limits.h"
@@ -39,6 +40,7 @@ struct sr_core_batch {
     uint64_t term;
     uint64_t started_ns;
     uint64_t deadline_ms;
+    uint32_t forwarded; /* commands of others in its entry */
     uint32_t commands;
     struct sr_core_list proposals; /* those of this node's clients */
 };
@@ -62,9 +64,10 @@ struct sr_core_batches {
     bool own_first;              /* the next entry takes own commands first */
     struct sr_core_batch *list;  /* on their way */
     struct sr_core_batch *spent; /* to be freed at the end of the turn */
-    unsigned in_flight;          /* entries in libraft's queue */
-    bool mark_due;               /* a new leader owes the log an entry of its own */
-    unsigned forwards;           /* without an answer yet */
+    struct sr_gather gather;
+    unsigned in_flight; /* entries in libraft's queue */
+    bool mark_due;      /* a new leader owes the log an entry of its own */
+    unsigned forwards;  /* without an answer yet */
     uint64_t next_id;
     uint64_t forward_not_before_ms;
 };
@@ -220,6 +223,11 @@ struct sr_core_peer {
     uint64_t hint;        /* its last index */
     uint64_t append_term; /* of the last AppendEntries it sent us */
     uint64_t answered_ms; /* when it last answered one of ours, in this term; 0: not yet */
+    /* The last success that we have answered to it (commits.c). */
+    uint64_t accepted_term;
+    uint64_t accepted_index;
+    uint64_t accepted_ms;
+    bool has_noticed; /* its last AppendEntries brought a commit, and nothing else */
     /* On the leader. */
     uint64_t told_commit; /* the commit index that it was last told */
     uint64_t awaited;     /* the last entry that its clients wait for */
@@ -313,8 +321,9 @@ struct sr_core {
     bool retiring; /* this node shall lose its vote: see membership.c */
     bool log_full;
     bool state_full;
-    bool ticking;    /* libraft is in its tick: what it sends now are heartbeats */
-    uint64_t now_ms; /* when the present input came */
+    bool ticking;     /* libraft is in its tick: what it sends now are heartbeats */
+    uint64_t turn_ns; /* when the last turn ended */
+    uint64_t now_ms;  /* when the present input came */
 
     struct sr_core_peer peers[SR_CORE_PEERS_MAX]; /* without ourselves */
     size_t peer_count;

@@ -194,6 +194,7 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     peer->append_term = message->term;
+    peer->has_noticed = message->n_entries == 0 && message->leader_commit > core->raft.commit_index;
     sr_core_recall_seen(peer, message->term);
     if (message->term >= raft_current_term(&core->raft)) {
         core->leader_heard_ms = core->now_ms;

@@ -16,3 +16,4 @@ add_executable(test_state_applier test_applier.c ${CMAKE_SOURCE_DIR}/node/consen
 target_link_libraries(test_state_applier PRIVATE sr_base sr_proto PkgConfig::cmocka)
 add_test(NAME unit.state_applier COMMAND test_state_applier)
 set_tests_properties(unit.state_applier PROPERTIES LABELS "unit;threads" TIMEOUT 300)
+strongroom_test(gather test_gather.c sr_consensus_core)

@@ -144,7 +144,7 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "told to fail");
 }
 
-bool sr_store_compaction_pending(const struct sr_store *store)
+bool sr_store_has_work(const struct sr_store *store)
 {
     (void)store;
     return false;
