@@ -26,21 +26,30 @@ def missing():
 class Disk:
     """Mounted at @mountpoint, owned by whoever runs the tests."""
 
-    def __init__(self, mountpoint, size=64 * MIB):
+    def __init__(self, mountpoint, size=64 * MIB, sector=512):
         self.mountpoint = mountpoint
         self.image = mountpoint.with_name(mountpoint.name + ".image")
         self.ballast = mountpoint / "ballast"
         self.mountpoint.mkdir()
         with open(self.image, "wb") as image:
             image.truncate(size)
-        self._run(*MKFS, str(self.image))
-        self._run("mount", "-o", "loop", str(self.image), str(self.mountpoint))
+        if sector == 512:
+            self._run(*MKFS, str(self.image))
+            self._run("mount", "-o", "loop", str(self.image), str(self.mountpoint))
+        else:
+            self._run(*MKFS, "-b", str(sector), str(self.image))
+            device = self._run("losetup", "--find", "--show", "--sector-size", str(sector), str(self.image))
+            try:
+                self._run("mount", device, str(self.mountpoint))
+            finally:
+                self._run("losetup", "--detach", device)  # once it is unmounted
         self._run("chown", f"{os.getuid()}:{os.getgid()}", str(self.mountpoint))
 
     @staticmethod
     def _run(*words):
         result = run_as_root(*words)
         assert result.returncode == 0, f"{words}: {result.stderr}"
+        return result.stdout.strip()
 
     def free(self):
         info = os.statvfs(self.mountpoint)
