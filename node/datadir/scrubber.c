@@ -148,6 +148,10 @@ struct sr_scrubber *sr_scrubber_start(const struct sr_scrubber_options *options)
 
     scrubber->options = *options;
     sr_scrub_file_read(options->state_dir, &scrubber->progress);
+    if (sr_store_durable_index(options->store) == 0) { /* a new node has nothing unchecked */
+        scrubber->progress.completed_ms = sr_clock_wall_ms();
+        sr_scrub_file_write(options->state_dir, &scrubber->progress);
+    }
     report(scrubber, 0);
     sr_check(pthread_mutex_init(&scrubber->mutex, NULL) == 0);
     sr_check(pthread_condattr_init(&monotonic) == 0);
