@@ -229,8 +229,9 @@ def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
 
 
 def test_what_need_not_be_kept_goes(shipping):
-    there = shipping(every_ms=DAY_MS, retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0,
-                                                  "changes_days": 0})
+    """Without restore tests: where they lag, the last snapshot that they restored stays, too."""
+    there = shipping(every_ms=DAY_MS, drill=False,
+                     retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "changes_days": 0})
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)

@@ -46,6 +46,7 @@ def serve(node, **storage):
 
 
 def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
+    (node.data_dir / "state" / "scrub").unlink()  # as after an upgrade: it never had a pass
     rate = 256 << 10
     began = time.monotonic()
     serve(node, scrub_interval_ms=100, scrub_bytes_per_second=rate)
