@@ -11,8 +11,8 @@
 #include "storage/mvcc/store_internal.h"
 
 /* How many leaf pages of the index one transaction should change at most. LMDB holds them in memory
- * until the commit: 16 MiB. */
-#define SLICE_LEAVES ((size_t)4096)
+ * until the commit: 8 MiB, and twice that if they are full and split. */
+#define SLICE_LEAVES ((size_t)2048)
 
 static size_t entries_of(const struct sr_memtable *memtable)
 {
