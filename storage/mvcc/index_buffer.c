@@ -11,7 +11,7 @@
 #include "storage/mvcc/store_internal.h"
 
 /* How many leaf pages of the index one transaction should change at most. LMDB holds them in memory
- * until the commit: 8 MiB, and twice that if they are full and split. */
+ * until the commit: 8 MiB. */
 #define SLICE_LEAVES ((size_t)2048)
 
 static size_t entries_of(const struct sr_memtable *memtable)
@@ -133,20 +133,8 @@ size_t sr_index_buffer_count(const struct sr_index_buffer *index_buffer)
 
 /* ---- Flush ---- */
 
-/* Copy the last key of the index to @ret. An empty index has none. */
-static void find_end(MDB_cursor *cursor, struct sr_buf *ret)
-{
-    MDB_val key;
-    MDB_val data;
-
-    if (mdb_cursor_get(cursor, &key, &data, MDB_LAST) == 0) {
-        sr_buf_append(ret, key.mv_data, key.mv_size);
-    }
-}
-
-static int put_header(struct sr_store *store, MDB_cursor *cursor, const struct sr_buf *end,
-                      struct sr_buf *scratch, const struct sr_memtable_entry *entry,
-                      struct sr_err *err)
+static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf *scratch,
+                      const struct sr_memtable_entry *entry, struct sr_err *err)
 {
     struct sr_lmdb *lmdb = &store->lmdb;
     int64_t revision = entry->version.mod_revision;
@@ -169,11 +157,6 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, const struct s
     /* Each version is written once. If it is there already, the applied index cannot be trusted.
      * The exception is what an interrupted flush before a restart may have left. */
     unsigned flags = revision <= store->index_buffer.rebuilt ? 0 : MDB_NOOVERWRITE;
-    /* LMDB splits a page in the middle, unless it is told that keys ascend. */
-    if (end->size == 0 ||
-        sr_key_compare(lmdb->codec, key.mv_data, key.mv_size, end->data, end->size) > 0) {
-        flags = MDB_APPEND;
-    }
     status = mdb_cursor_put(cursor, &key, &data, flags);
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
 }
@@ -191,14 +174,36 @@ static size_t slice_entries(const struct sr_store *store, const struct sr_memtab
     return slice < most ? slice : most;
 }
 
+/* LMDB splits a page in the middle, so new names in ascending order would leave every page half
+ * empty. Three of five go first, and the others then fill those pages to five sixths. */
+static int put_slice(struct sr_store *store, MDB_cursor *cursor, struct sr_index_buffer *after,
+                     struct sr_err *err)
+{
+    const struct sr_memtable_entry *first = after->next;
+    size_t most = slice_entries(store, after->flushing);
+    struct sr_buf scratch = {0};
+    size_t count = 0;
+    int status = SR_OK;
+
+    for (size_t round = 0; round < 2; round++) {
+        after->next = first;
+        for (count = 0; status == SR_OK && count < most && after->next != NULL; count++) {
+            if (count % 5 % 2 == round) {
+                status = put_header(store, cursor, &scratch, after->next, err);
+            }
+            after->next = sr_memtable_next(after->next);
+        }
+    }
+    after->flushed += count;
+    sr_buf_close(&scratch);
+    return status;
+}
+
 int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_buffer *after,
                           struct sr_err *err)
 {
     sr_check(after != &store->index_buffer); /* a copy: the transaction may fail */
-    struct sr_buf scratch = {0};
-    struct sr_buf end = {0};
     MDB_cursor *cursor;
-    size_t left;
     int status;
 
     if (after->flushing == NULL) {
@@ -208,19 +213,11 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_
     if (status != 0) {
         return sr_lmdb_failed(status, "write index", err);
     }
-    find_end(cursor, &end);
-    left = slice_entries(store, after->flushing);
-    for (; status == SR_OK && left > 0 && after->next != NULL; left--) {
-        status = put_header(store, cursor, &end, &scratch, after->next, err);
-        after->next = sr_memtable_next(after->next);
-        after->flushed++;
-    }
+    status = put_slice(store, cursor, after, err);
     if (after->next == NULL) {
         after->indexed = after->flushing->state.revision;
     }
     mdb_cursor_close(cursor);
-    sr_buf_close(&scratch);
-    sr_buf_close(&end);
     return status;
 }
 

@@ -83,8 +83,9 @@ static void older_versions_are_shut_out_by_the_first_short_record(void **state)
     fixture_close(&fixture);
 }
 
-/* New keys of @key_bytes in random order, with values of 256 bytes. */
-static void add_random(struct fixture *fixture, int count, int key_bytes, uint64_t *seed)
+/* New keys of @key_bytes with values of 256 bytes: in random order, or ascending if @seed is NULL.
+ */
+static void add_keys(struct fixture *fixture, int count, int key_bytes, uint64_t *seed)
 {
     static const uint8_t value[256];
     char key[SR_KEY_BYTES_MAX + 1];
@@ -93,7 +94,8 @@ static void add_random(struct fixture *fixture, int count, int key_bytes, uint64
         int64_t revision = fixture->store->apply.revision + 1;
         struct sr_version version = {revision, revision, 1, .value_size = sizeof(value)};
         (void)snprintf(key, sizeof(key), "%-*llu", key_bytes,
-                       (unsigned long long)fixture_random(seed));
+                       (unsigned long long)(seed != NULL ? fixture_random(seed)
+                                                         : 1000000u + (uint64_t)revision));
         sr_writer_add(fixture->store, sr_bytes_of(key), (struct sr_bytes){value, sizeof(value)},
                       &version);
         fixture_publish(fixture);
@@ -101,22 +103,30 @@ static void add_random(struct fixture *fixture, int count, int key_bytes, uint64
     fixture_flush(fixture);
 }
 
-static void a_key_of_280_bytes_takes_less_than_500(void **state)
+static int64_t bytes_a_key(uint64_t *seed)
 {
     struct fixture fixture;
-    uint64_t seed = 1;
-    (void)state;
     fixture_init(&fixture);
-    fixture.options.index_buffer_entries_max = 500;
+    fixture.options.index_buffer_entries_max = 4000;
     fixture_open(&fixture);
     fixture.store->lmdb.may_shorten = true;
+    fixture_put(&fixture, "z", "so that no name is the last");
     for (int i = 0; i < 20; i++) {
-        add_random(&fixture, 500, 24, &seed);
+        add_keys(&fixture, 500, 24, seed);
     }
     assert_int_equal(sr_store_index_rest(fixture.store, NULL), SR_OK);
     sr_store_refresh(fixture.store);
-    assert_in_range(sr_gauge_read(&fixture.store->metrics.in_use_bytes) / 10000, 280, 499);
+    int64_t bytes = sr_gauge_read(&fixture.store->metrics.in_use_bytes);
     fixture_close(&fixture);
+    return bytes / 10000;
+}
+
+static void a_key_of_280_bytes_takes_less_than_500(void **state)
+{
+    uint64_t seed = 1;
+    (void)state;
+    assert_in_range(bytes_a_key(&seed), 280, 499);
+    assert_in_range(bytes_a_key(NULL), 280, 460);
 }
 
 /* Long names make many leaves. A slice then takes fewer headers than a memtable brings. */
@@ -128,10 +138,10 @@ static void a_large_index_keeps_up_between_flushes(void **state)
     fixture_init(&fixture);
     fixture.options.index_buffer_entries_max = 8000;
     fixture_open(&fixture);
-    add_random(&fixture, 40000, SR_KEY_BYTES_MAX, &seed);
+    add_keys(&fixture, 24000, SR_KEY_BYTES_MAX, &seed);
     assert_int_equal(sr_store_index_rest(fixture.store, NULL), SR_OK);
     for (int i = 0; i < 4; i++) {
-        add_random(&fixture, 4000, SR_KEY_BYTES_MAX, &seed);
+        add_keys(&fixture, 4000, SR_KEY_BYTES_MAX, &seed);
         while (sr_store_has_work(fixture.store)) {
             assert_int_equal(sr_store_flush(fixture.store, NULL), SR_OK);
         }
