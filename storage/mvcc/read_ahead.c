@@ -64,6 +64,6 @@ void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t 
     __builtin_memcpy(&number, page, sizeof(number));
     if (number < file_bytes / page_bytes) {
         (void)madvise(page - number * page_bytes, map_bytes,
-                      file_bytes < memory_bytes / 3 * 2 ? MADV_NORMAL : MADV_RANDOM);
+                      file_bytes < memory_bytes / 4 ? MADV_NORMAL : MADV_RANDOM);
     }
 }
