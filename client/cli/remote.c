@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A change must not be made twice. So the next endpoint is tried only if the one before was not
- * reached, while reads go on after any failure. An error lists what each endpoint said.
+ * reached or could not judge it, while reads go on after any failure. An error lists what each
+ * endpoint said.
  */
 #include "client/cli/remote.h"
 
@@ -155,10 +156,17 @@ void sr_remote_close(struct sr_remote *remote)
 
 /* ---- Calls ---- */
 
+static bool is_error(const struct sr_grpc_answer *answer, enum sr_api_error error)
+{
+    return answer->outcome == SR_GRPC_ANSWERED && answer->code == sr_api_error_code(error) &&
+           strcmp(answer->message, sr_api_error_text(error)) == 0;
+}
+
 /* Whether the same call may be tried at the next endpoint. */
 static bool may_go_on(const struct sr_grpc_answer *answer, enum sr_remote_use use)
 {
-    if (answer->outcome == SR_GRPC_UNREACHED) {
+    if (answer->outcome == SR_GRPC_UNREACHED || is_error(answer, SR_API_UNHEALTHY) ||
+        is_error(answer, SR_API_NOT_FOR_LEARNER)) {
         return true;
     }
     return use == REMOTE_REPEATABLE &&
@@ -198,12 +206,6 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
 {
     size_t size = protobuf_c_message_get_packed_size(request);
     protobuf_c_message_pack(request, sr_buf_extend(out, size));
-}
-
-static bool is_error(const struct sr_grpc_answer *answer, enum sr_api_error error)
-{
-    return answer->outcome == SR_GRPC_ANSWERED && answer->code == sr_api_error_code(error) &&
-           strcmp(answer->message, sr_api_error_text(error)) == 0;
 }
 
 /* Whether the same call will soon work. A cluster that has just started has no record to change

@@ -88,6 +88,21 @@ def test_change_an_address(cluster):
     zones_survivable(cluster, 1)
 
 
+def test_a_moved_node_may_be_the_first_that_is_asked(cluster):
+    """It hears nobody, so it cannot judge the change."""
+    zones_survivable(cluster, 1)
+    leader, node = cluster.wait_leader(), cluster.followers()[0]
+    assert node.stop() == 0
+    node.peer_port = free_port()
+    node.write_config()
+    ups = node.log().count('msg="up"')
+    node.start()
+    wait_for(lambda: node.log().count('msg="up"') > ups, "the node to be up")
+    cluster.strongroom("member", "update", node.name, "--peer-address", node.peer_address,
+                       nodes=[node, leader])
+    zones_survivable(cluster, 1)
+
+
 def test_replace_a_dead_node(cluster):
     zones_survivable(cluster, 1)
     dead = cluster.followers()[0]
