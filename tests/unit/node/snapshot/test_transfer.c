@@ -47,6 +47,8 @@ static int on_loopback(unsigned port, bool listening)
     inet_pton(AF_INET, "127.0.0.1", &address.sin_addr);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_true(fd >= 0);
+    /* Left alone, a kernel may let the buffer grow until it holds a whole snapshot. */
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){256 << 10}, sizeof(int)), 0);
     if (listening) {
         assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
         assert_int_equal(listen(fd, 8), 0);
