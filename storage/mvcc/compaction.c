@@ -179,8 +179,6 @@ static int find_version(struct slice *slice, struct event *event, struct sr_vers
 static int remove_older(struct slice *slice, struct event *event, struct sr_err *err)
 {
     struct sr_version older;
-    struct sr_bytes encrypted_name;
-    int64_t revision;
     MDB_val key;
     MDB_val sealed;
     int status = mdb_cursor_get(slice->idx, &key, &sealed, MDB_NEXT);
@@ -191,11 +189,7 @@ static int remove_older(struct slice *slice, struct event *event, struct sr_err 
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_idx_key_parse(&key, &encrypted_name, &revision, err);
-    if (status == SR_OK) {
-        status = sr_header_open(&slice->store->decryptor, slice->txn, encrypted_name, revision,
-                                &sealed, &older, err);
-    }
+    status = sr_idx_entry_open(&slice->store->decryptor, slice->txn, key, sealed, &older, err);
     if (status == SR_OK) {
         status = remove_version(slice, event->key.encrypted_name_size, &older, err);
     }

@@ -23,18 +23,10 @@ static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
 static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct index *index = arg;
-    MDB_val name = sr_lmdb_val(key);
-    MDB_val sealed = sr_lmdb_val(value);
     struct sr_version version;
-    struct sr_bytes encrypted_name;
-    int64_t revision = 0;
-    int status = sr_idx_key_parse(&name, &encrypted_name, &revision, err);
 
-    if (status == SR_OK) {
-        status = sr_header_open(&index->decryptor, index->txn, encrypted_name, revision, &sealed,
-                                &version, err);
-    }
-    return status;
+    return sr_idx_entry_open(&index->decryptor, index->txn, sr_lmdb_val(key), sr_lmdb_val(value),
+                             &version, err);
 }
 
 int sr_verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *path, struct sr_err *err)

@@ -33,19 +33,10 @@ bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key)
 static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *sealed,
                        struct sr_version *ret_version)
 {
-    struct sr_bytes encrypted_name;
-    int64_t revision = 0;
-    int status = SR_OK;
-
     if (!sr_index_page_is_whole(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
-    status = sr_idx_key_parse(key, &encrypted_name, &revision, &view->err);
-    if (status == SR_OK) {
-        status = sr_header_open(&view->decryptor, view->txn, encrypted_name, revision, sealed,
-                                ret_version, &view->err);
-    }
-    return status;
+    return sr_idx_entry_open(&view->decryptor, view->txn, *key, *sealed, ret_version, &view->err);
 }
 
 int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *wanted,

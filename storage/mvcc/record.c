@@ -92,6 +92,18 @@ int sr_header_open(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes
     return sr_header_unpack_index(plain, shortened, ret_version, err);
 }
 
+int sr_idx_entry_open(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val sealed,
+                      struct sr_version *ret_version, struct sr_err *err)
+{
+    struct sr_bytes name = {key.mv_data, 0};
+    int64_t revision = 0;
+    int status = sr_idx_key_parse(&key, &name, &revision, err);
+
+    return status == SR_OK
+               ? sr_header_open(decryptor, txn, name, revision, &sealed, ret_version, err)
+               : status;
+}
+
 /* ---- The log ---- */
 
 int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,

@@ -76,6 +76,9 @@ int sr_header_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted
 int sr_header_open(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
                    int64_t revision, const MDB_val *sealed, struct sr_version *ret_version,
                    struct sr_err *err);
+/* The same for an entry whose @key is not parsed yet. SR_CORRUPT, SR_KEY. */
+int sr_idx_entry_open(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val sealed,
+                      struct sr_version *ret_version, struct sr_err *err);
 
 /* The parts of a record. Nothing is proved of them. */
 struct sr_record {

@@ -75,19 +75,12 @@ static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
 static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct slice *slice = arg;
-    MDB_val name = sr_lmdb_val(key);
-    MDB_val sealed = sr_lmdb_val(value);
     struct sr_version version;
-    struct sr_bytes encrypted_name;
-    int64_t revision = 0;
     int status = visit_any(slice, key, value, err);
 
     if (status == SR_OK) {
-        status = sr_idx_key_parse(&name, &encrypted_name, &revision, err);
-    }
-    if (status == SR_OK) {
-        status = sr_header_open(&slice->decryptor, slice->pages.txn, encrypted_name, revision,
-                                &sealed, &version, err);
+        status = sr_idx_entry_open(&slice->decryptor, slice->pages.txn, sr_lmdb_val(key),
+                                   sr_lmdb_val(value), &version, err);
     }
     if (status == SR_OK) {
         slice->after.balance += weight_of(slice, &version);
