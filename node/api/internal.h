@@ -12,9 +12,9 @@
 #define SR_NODE_API_INTERNAL_H
 
 #include "base/alloc.h"
+#include "base/list.h"
 #include "base/log_rate.h"
 #include "node/api/api.h"
-#include "node/api/list.h"
 #include "node/api/service.h"
 #include "node/cluster/rules.h"
 #include "proto/auth.pb-c.h"

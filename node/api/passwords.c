@@ -13,8 +13,8 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/list.h"
 #include "base/secret.h"
-#include "node/api/list.h"
 #include "proto/limits.h"
 #include "storage/keys/seal.h"
 

@@ -7,9 +7,9 @@
 #define SR_NODE_API_SERVICE_H
 
 #include "base/alloc.h"
+#include "base/list.h"
 #include "base/log_rate.h"
 #include "node/api/api.h"
-#include "node/api/list.h"
 #include "proto/limits.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/mvcc/view.h"

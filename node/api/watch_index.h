@@ -7,8 +7,8 @@
 #ifndef SR_NODE_API_WATCH_INDEX_H
 #define SR_NODE_API_WATCH_INDEX_H
 
+#include "base/list.h"
 #include "node/api/interval_tree.h"
-#include "node/api/list.h"
 #include "node/api/table.h"
 #include "storage/keys/siphash.h"
 

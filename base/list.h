@@ -3,8 +3,8 @@
  * A doubly linked list: a ring of links that are embedded in the items. The list itself is one link
  * of the ring. So adding and removing take constant time and no memory.
  */
-#ifndef SR_NODE_API_LIST_H
-#define SR_NODE_API_LIST_H
+#ifndef SR_BASE_LIST_H
+#define SR_BASE_LIST_H
 
 #include <stdbool.h>
 
