@@ -92,6 +92,11 @@ void *sr_try_alloc(size_t size)
     return fails_now() ? NULL : malloc(size == 0 ? 1 : size);
 }
 
+void *sr_try_zalloc(size_t size)
+{
+    return fails_now() ? NULL : calloc(1, size == 0 ? 1 : size);
+}
+
 void *sr_try_realloc(void *memory, size_t size)
 {
     return fails_now() ? NULL : realloc(memory, size == 0 ? 1 : size);

@@ -25,6 +25,7 @@ void *sr_memdup(const void *memory, size_t size) __attribute__((malloc, returns_
 char *sr_strdup(const char *text) __attribute__((malloc, returns_nonnull));
 
 void *sr_try_alloc(size_t size) __attribute__((malloc));
+void *sr_try_zalloc(size_t size) __attribute__((malloc)); /* zero filled */
 void *sr_try_realloc(void *memory, size_t size);
 
 void sr_free(void *memory);

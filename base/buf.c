@@ -33,20 +33,43 @@ struct sr_bytes sr_bytes_of(const char *text)
     return (struct sr_bytes){(const uint8_t *)text, strlen(text)};
 }
 
-void sr_buf_reserve(struct sr_buf *buf, size_t more)
+static bool reserve_by(struct sr_buf *buf, size_t more, void *(*reallocate)(void *, size_t))
 {
     sr_check(buf->size <= buf->capacity);
     size_t needed = 0;
     sr_check(!__builtin_add_overflow(buf->size, more, &needed));
     if (needed <= buf->capacity) {
-        return;
+        return true;
     }
     size_t capacity = buf->capacity < BUF_CAPACITY_MIN ? BUF_CAPACITY_MIN : buf->capacity;
     while (capacity < needed) {
         sr_check(!__builtin_mul_overflow(capacity, (size_t)2, &capacity));
     }
-    buf->data = sr_realloc(buf->data, capacity);
-    buf->capacity = capacity;
+    uint8_t *data = reallocate(buf->data, capacity);
+    if (data != NULL) {
+        buf->data = data;
+        buf->capacity = capacity;
+    }
+    return data != NULL;
+}
+
+void sr_buf_reserve(struct sr_buf *buf, size_t more)
+{
+    sr_check(reserve_by(buf, more, sr_realloc));
+}
+
+bool sr_buf_try_reserve(struct sr_buf *buf, size_t more)
+{
+    return reserve_by(buf, more, sr_try_realloc);
+}
+
+bool sr_buf_try_append(struct sr_buf *buf, const void *data, size_t size)
+{
+    if (!sr_buf_try_reserve(buf, size)) {
+        return false;
+    }
+    sr_buf_append(buf, data, size);
+    return true;
 }
 
 uint8_t *sr_buf_extend(struct sr_buf *buf, size_t size)

@@ -31,6 +31,9 @@ struct sr_buf {
 
 void sr_buf_reserve(struct sr_buf *buf, size_t more);
 void sr_buf_append(struct sr_buf *buf, const void *data, size_t size);
+/* The same with sr_try_alloc. False: there is no memory, and nothing has changed. */
+bool sr_buf_try_reserve(struct sr_buf *buf, size_t more);
+bool sr_buf_try_append(struct sr_buf *buf, const void *data, size_t size);
 /* Grow by @size bytes and return where they start; their content is undefined. */
 uint8_t *sr_buf_extend(struct sr_buf *buf, size_t size);
 void sr_buf_append_u8(struct sr_buf *buf, uint8_t value);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "proto/api_error.h"
 
+#include <string.h>
+
 #include "base/check.h"
 
 static const struct {
@@ -22,4 +24,14 @@ const char *sr_api_error_text(enum sr_api_error error)
 {
     sr_check((unsigned)error < SR_API_ERROR_COUNT);
     return errors[error].text;
+}
+
+enum sr_api_error sr_api_error_of_text(const char *text)
+{
+    for (unsigned i = 0; i < SR_API_ERROR_COUNT; i++) {
+        if (strcmp(text, errors[i].text) == 0) {
+            return (enum sr_api_error)i;
+        }
+    }
+    return SR_API_NONE;
 }

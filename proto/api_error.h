@@ -165,5 +165,7 @@ enum sr_api_error {
 
 enum sr_grpc_code sr_api_error_code(enum sr_api_error error);
 const char *sr_api_error_text(enum sr_api_error error);
+/* The error that has @text, or SR_API_NONE. */
+enum sr_api_error sr_api_error_of_text(const char *text);
 
 #endif
