@@ -2,3 +2,44 @@
 strongroom_library(sr_client
     SOURCES grpc.c
     LINK sr_proto PkgConfig::libcurl)
+
+# libstrongroom. Its files, and what they need of base/ and proto/, are linked into one object in which
+# only strongroom_* is global. So also the static library clashes with no name of the user's.
+add_library(strongroom_parts OBJECT
+    address.c cache.c call.c call_public.c client.c cluster.c config.c connection.c connection_receive.c
+    credentials.c endpoint.c fatal.c keeper.c kv.c lease.c lock.c login.c lookup.c loop.c operation.c pool.c
+    probe.c range.c raw.c records.c request_id.c result.c retry.c routing.c stream.c transport.c txn.c watch.c)
+set(needed PkgConfig::libnghttp2 PkgConfig::openssl PkgConfig::libprotobuf-c)
+target_link_libraries(strongroom_parts PUBLIC sr_proto ${needed})
+add_custom_command(OUTPUT whole.o
+    COMMAND ${CMAKE_LINKER} -r --force-group-allocation -o whole.o $<TARGET_OBJECTS:strongroom_parts>
+            $<TARGET_FILE:sr_proto> $<TARGET_FILE:sr_base> $<TARGET_FILE:sr_proto_generated>
+    COMMAND ${CMAKE_OBJCOPY} --wildcard --keep-global-symbol=strongroom_[a-z]* whole.o
+    DEPENDS strongroom_parts $<TARGET_OBJECTS:strongroom_parts> sr_proto sr_base sr_proto_generated
+    COMMAND_EXPAND_LISTS VERBATIM)
+add_custom_target(strongroom_whole DEPENDS whole.o)
+
+add_library(strongroom_static STATIC whole.o)
+add_library(strongroom_shared SHARED whole.o)
+foreach(library strongroom_static strongroom_shared)
+    add_dependencies(${library} strongroom_whole)
+    target_link_libraries(${library} PUBLIC strongroom_options PRIVATE ${needed})
+    target_include_directories(${library} INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
+    set_target_properties(${library} PROPERTIES OUTPUT_NAME strongroom LINKER_LANGUAGE C)
+endforeach()
+set_target_properties(strongroom_shared PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR})
+# A thread that waits for a name server may outlive dlclose.
+target_link_options(strongroom_shared PRIVATE LINKER:-z,nodelete)
+
+# Both packages find the prefix from where they lie, so `cmake --install --prefix` works.
+include(GNUInstallDirs)
+include(CMakePackageConfigHelpers)
+file(RELATIVE_PATH include_from_lib ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_INCLUDEDIR})
+configure_file(strongroom.pc.in strongroom.pc @ONLY)
+configure_file(strongroom-config.cmake.in strongroom-config.cmake @ONLY)
+write_basic_package_version_file(strongroom-config-version.cmake COMPATIBILITY SameMajorVersion)
+install(TARGETS strongroom_static strongroom_shared)
+install(FILES strongroom.h strongroom_types.h TYPE INCLUDE)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/strongroom.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/strongroom-config.cmake
+    ${CMAKE_CURRENT_BINARY_DIR}/strongroom-config-version.cmake DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/strongroom)

@@ -22,9 +22,10 @@
  * (Raft thesis, section 6.3). So it takes effect once, however often the library sends it. If the
  * deadline comes first, the call ends with OUTCOME_UNKNOWN. Then make the same call again, with
  * options->repeat pointing to a copy of result->request_id. You get the first answer, or else the
- * write takes effect now. That works for nine minutes. Later, the call ends with OUTCOME_UNKNOWN
- * at once and its request_id is all zero: only reading the record can tell. An etcd knows no
- * request ids. There, a write that may have arrived is not sent again, and ends in that last way.
+ * write takes effect now. If that call cannot begin (LIMIT, NO_MEMORY, CANCELLED), you know no more
+ * than before. It works for nine minutes. Later, the call ends with OUTCOME_UNKNOWN at once and its
+ * request_id is all zero: only reading the record can tell. An etcd knows no request ids. There, a
+ * write that may have arrived is not sent again, and ends in that last way.
  */
 #ifndef STRONGROOM_H
 #define STRONGROOM_H
@@ -275,8 +276,9 @@ enum strongroom_code strongroom_get_status(struct strongroom *client,
                                            const struct strongroom_options *options,
                                            const struct strongroom_result **ret);
 /* Call any other @method, such as "/etcdserverpb.Auth/UserAdd", with a @request that you have
- * packed. It has no request id: unless REPEATABLE, it is sent again only if it had no effect. With
- * FAIL_FAST, a node's refusal is final, too. Result: packed. */
+ * packed. With REPEATABLE it counts as a read. Otherwise it is a write without a request id, which
+ * is sent again only if it had no effect. With FAIL_FAST, a node's refusal is final, too. Result:
+ * packed. */
 enum strongroom_code strongroom_call(struct strongroom *client, const char *method,
                                      struct strongroom_bytes request,
                                      const struct strongroom_options *options,

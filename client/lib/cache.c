@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A cache is a tree of records, and a chore that fills it from a range and then follows a watch.
+ * Whenever it may have missed something, it begins anew, and readers wait meanwhile.
+ */
+#include <search.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/stream.h"
+
+#define DEFAULT_BYTES ((size_t)64 << 20)
+#define PAUSE_MS      100 /* before it begins anew */
+#define LOOK_AGAIN_MS 10  /* for a reader: nothing tells it that the watch has a node again */
+
+struct strongroom_cache {
+    struct strongroom *client;
+    size_t references; /* the user's, and one for each reader */
+    struct call *chore;
+    struct strongroom_stream *stream;
+    void *tree; /* of struct strongroom_record, each with its bytes behind it */
+    size_t count;
+    size_t bytes;
+    size_t bytes_max;
+    int64_t revision; /* 0: the tree is not whole */
+    struct sr_list readers;
+    enum strongroom_code end;
+    char message[CALL_MESSAGE_BYTES];
+    struct strongroom_bytes prefix; /* its bytes are behind the cache */
+};
+
+struct cache_read {
+    struct strongroom_cache *cache;
+    struct strongroom_record wanted; /* the key; none for the call that opens the cache */
+    int64_t revision;
+};
+
+/* ---- The tree ---- */
+
+static int compare_records(const void *a, const void *b)
+{
+    const struct strongroom_record *one = a;
+    const struct strongroom_record *other = b;
+    return sr_bytes_compare((struct sr_bytes){(const uint8_t *)one->key.data, one->key.size},
+                            (struct sr_bytes){(const uint8_t *)other->key.data, other->key.size});
+}
+
+static size_t size_of(const struct strongroom_record *record)
+{
+    return sizeof(*record) + record->key.size + record->value.size;
+}
+
+/* @copy has size_of(@record) bytes, or is NULL. */
+static struct strongroom_record *copy_record(struct strongroom_record *copy,
+                                             const struct strongroom_record *record)
+{
+    if (copy != NULL) {
+        char *bytes = (char *)(copy + 1);
+        *copy = *record;
+        copy->key.data = memcpy(bytes, record->key.data, record->key.size);
+        copy->value.data = memcpy(bytes + record->key.size, record->value.data, record->value.size);
+    }
+    return copy;
+}
+
+static struct strongroom_record *find_record(const struct strongroom_cache *cache,
+                                             const struct strongroom_record *like)
+{
+    struct strongroom_record **found = tfind(like, &cache->tree, compare_records);
+    return found == NULL ? NULL : *found;
+}
+
+static void apply_change(struct call *chore, const struct strongroom_record *record, bool is_delete)
+{
+    struct strongroom_cache *cache = chore->task;
+    struct strongroom_record *old = find_record(cache, record);
+    if (old != NULL) {
+        tdelete(old, &cache->tree, compare_records);
+        cache->count--;
+        cache->bytes -= size_of(old);
+        sr_free(old);
+    }
+    if (is_delete) {
+        return;
+    }
+    if (cache->bytes + size_of(record) > cache->bytes_max) {
+        call_fail(chore, STRONGROOM_LIMIT, "the records take more than the cache's %zu bytes",
+                  cache->bytes_max);
+        return;
+    }
+    struct strongroom_record *copy = copy_record(sr_try_alloc(size_of(record)), record);
+    if (copy == NULL || tsearch(copy, &cache->tree, compare_records) == NULL) {
+        sr_free(copy);
+        call_lacks_memory(chore);
+        return;
+    }
+    cache->count++;
+    cache->bytes += size_of(copy);
+}
+
+static void empty_cache(struct strongroom_cache *cache)
+{
+    stream_free(cache->stream);
+    tdestroy(cache->tree, sr_free);
+    cache->stream = NULL;
+    cache->tree = NULL;
+    cache->count = cache->bytes = 0;
+    cache->revision = 0;
+}
+
+/* ---- The chore ---- */
+
+static call_step load_cache;
+
+static void wake_readers(struct strongroom_cache *cache)
+{
+    sr_list_each (at, &cache->readers) {
+        call_finish(call_of(at));
+    }
+}
+
+static void read_on(struct call *chore, call_step *then)
+{
+    struct strongroom_cache *cache = chore->task;
+    enum strongroom_code code = chore->result.code;
+    if (code == STRONGROOM_OK || code == STRONGROOM_END) {
+        stream_read(cache->stream, chore, then);
+    } else if (code == STRONGROOM_COMPACTED || code == STRONGROOM_NO_MEMORY) {
+        empty_cache(cache);
+        call_park(chore, NULL, cache->client->now_ms + PAUSE_MS, load_cache);
+    }
+}
+
+static void on_events(struct call *chore)
+{
+    struct strongroom_cache *cache = chore->task;
+    for (size_t i = 0; call_is_ok(chore) && i < chore->result.event_count; i++) {
+        apply_change(chore, &chore->result.events[i].record, chore->result.events[i].is_delete);
+    }
+    cache->revision = chore->result.revision;
+    chore->is_opening = false;
+    wake_readers(cache);
+    read_on(chore, on_events);
+}
+
+static void on_page(struct call *chore)
+{
+    struct strongroom_cache *cache = chore->task;
+    for (size_t i = 0; call_is_ok(chore) && i < chore->result.record_count; i++) {
+        apply_change(chore, &chore->result.records[i], false);
+    }
+    if (chore->result.code != STRONGROOM_END) {
+        read_on(chore, on_page);
+        return;
+    }
+    stream_free(cache->stream);
+    cache->stream = watch_after(chore, cache->prefix, STRONGROOM_PREFIX, chore->result.revision);
+    chore->is_opening = true;
+    read_on(chore, on_events);
+}
+
+static void load_cache(struct call *chore)
+{
+    struct strongroom_cache *cache = chore->task;
+    if (call_is_ok(chore)) {
+        chore->is_opening = false;
+        cache->stream = range_new(chore, cache->prefix,
+                                  &(struct strongroom_options){.flags = STRONGROOM_PREFIX});
+        chore->flags = 0;
+        read_on(chore, on_page);
+    }
+}
+
+static void end_cache(struct call *chore)
+{
+    struct strongroom_cache *cache = chore->task;
+    cache->chore = NULL;
+    cache->end = call_is_ok(chore) ? STRONGROOM_CANCELLED : chore->result.code;
+    snprintf(cache->message, sizeof(cache->message), "%s",
+             call_is_ok(chore) ? "the cache was closed" : chore->message);
+    empty_cache(cache);
+    wake_readers(cache);
+}
+
+/* ---- Readers ---- */
+
+static void release_cache(struct strongroom_cache *cache)
+{
+    if (--cache->references == 0) {
+        cache->client->references--;
+        sr_free(cache);
+    }
+}
+
+static void end_read(struct call *call)
+{
+    release_cache(((struct cache_read *)call->task)->cache);
+}
+
+static void look_into_cache(struct call *call)
+{
+    const struct cache_read *read = call->task;
+    struct strongroom_cache *cache = read->cache;
+    if (call_is_ok(call) && cache->end != STRONGROOM_OK) {
+        call_fail(call, cache->end, "%s", cache->message);
+    }
+    if (!call_is_ok(call)) {
+        return;
+    }
+    if (cache->revision == 0 || cache->revision < read->revision ||
+        !(stream_is_fed(cache->stream) || (call->flags & STRONGROOM_STALE) != 0)) {
+        call_park(call, &cache->readers, call->client->now_ms + LOOK_AGAIN_MS, look_into_cache);
+        return;
+    }
+    const struct strongroom_record *record = find_record(cache, &read->wanted);
+    call->result.revision = cache->revision;
+    if (call->is_opening) {
+        call->result.count = (int64_t)cache->count;
+    } else if (record == NULL) {
+        call_fail(call, STRONGROOM_NOT_FOUND, "there is no such key");
+    } else {
+        call->result.records = copy_record(call_alloc(call, &call->arena, size_of(record)), record);
+        call->result.record_count = call_is_ok(call);
+    }
+}
+
+static void begin_read(struct call *call, struct strongroom_cache *cache,
+                       struct strongroom_bytes key, int64_t revision)
+{
+    struct cache_read *read = call_alloc(call, &call->scratch, sizeof(*read));
+    if (read != NULL) {
+        *read = (struct cache_read){
+            cache, {.key = {call_copy(call, &call->scratch, key), key.size}}, revision};
+        cache->references++;
+        call->task = read;
+        call->cleanup = end_read;
+        look_into_cache(call);
+    }
+}
+
+static struct strongroom_cache *new_cache(struct call *call, struct strongroom_bytes prefix,
+                                          int64_t limit)
+{
+    struct strongroom *client = call->client;
+    if (prefix.data == NULL || prefix.size > STRONGROOM_KEY_MAX) {
+        call_fail(call, STRONGROOM_INVALID, "prefix: it is NULL, or longer than a key");
+        return NULL;
+    }
+    struct strongroom_cache *cache = sr_try_alloc(sizeof(*cache) + prefix.size);
+    struct call *chore = cache == NULL ? NULL : call_new(client, cache);
+    if (chore == NULL) {
+        sr_free(cache);
+        call_lacks_memory(call);
+        return NULL;
+    }
+    *cache = (struct strongroom_cache){
+        .client = client,
+        .references = 1,
+        .chore = chore,
+        .bytes_max = limit > 0 ? (size_t)limit : DEFAULT_BYTES,
+        .prefix = {memcpy(cache + 1, prefix.data, prefix.size), prefix.size}};
+    sr_list_init(&cache->readers);
+    client->references++;
+    chore->flags = call->flags;
+    chore->cleanup = end_cache;
+    chore->then = load_cache;
+    call_finish(chore);
+    return cache;
+}
+
+enum strongroom_code strongroom_cache_open(struct strongroom *client,
+                                           struct strongroom_bytes prefix,
+                                           struct strongroom_cache **ret_cache,
+                                           const struct strongroom_options *options,
+                                           const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    *ret_cache = call == NULL ? NULL : new_cache(call, prefix, options->limit);
+    if (*ret_cache != NULL) {
+        call->is_opening = true;
+        begin_read(call, *ret_cache, strongroom_text(""), 0);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
+                                          struct strongroom_bytes key,
+                                          const struct strongroom_options *options,
+                                          const struct strongroom_result **ret)
+{
+    struct strongroom *client = cache == NULL ? NULL : cache->client;
+    struct call *call = call_begin(client, &options);
+    if (cache == NULL || call == NULL) {
+        return call_run(client, call, ret);
+    }
+    if (key.size == 0 || key.size < cache->prefix.size ||
+        memcmp(key.data, cache->prefix.data, cache->prefix.size) != 0) {
+        call_fail(call, STRONGROOM_INVALID, "key: it is not below the prefix of the cache");
+    } else {
+        begin_read(call, cache, key, options->revision);
+    }
+    return call_run(client, call, ret);
+}
+
+void strongroom_cache_close(struct strongroom_cache *cache)
+{
+    if (cache != NULL) {
+        struct strongroom *client = cache->client;
+        client_lock(client);
+        call_drop(cache->chore);
+        release_cache(cache);
+        client_unlock(client);
+    }
+}

@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The states of a call, and its memory. A call that has ended is kept with its buffers, so that the
+ * next one allocates nothing.
+ */
+#include "client/lib/call.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/endpoint.h"
+#include "client/lib/loop.h"
+#include "client/lib/result.h"
+#include "proto/message.h"
+
+#define SPARE_CALLS_MAX 1024
+#define SPARE_BYTES_MAX ((size_t)16 << 10)
+#define ARENA_BYTES_MAX ((size_t)2 << 30)
+/* Servers take less, unless an etcd is told otherwise. */
+#define REQUEST_BYTES_MAX ((size_t)64 << 20)
+/* Other calls do not wait while a larger answer is unpacked. */
+#define LOCKED_UNPACK_BYTES_MAX ((size_t)64 << 10)
+
+struct call *call_new(struct strongroom *client, void *task)
+{
+    if (client->is_closed) {
+        return NULL;
+    }
+    struct call *call = NULL;
+    if (client->spare_count > 0) {
+        call = call_of(client->spare.previous);
+        sr_list_remove(&call->link);
+        client->spare_count--;
+        memset(call, 0, offsetof(struct call, request));
+    } else {
+        call = sr_try_zalloc(sizeof(*call));
+        if (call == NULL) {
+            return NULL;
+        }
+        sr_arena_init(&call->arena, ARENA_BYTES_MAX);
+        sr_arena_init(&call->scratch, ARENA_BYTES_MAX);
+    }
+    client->references++;
+    sr_list_init(&call->link);
+    sr_list_init(&call->active);
+    call->client = client;
+    call->is_chore = true;
+    call->task = task;
+    call->deadline_ms = CALL_NEVER;
+    call->input = &call->answer;
+    call->url[0] = 0;
+    call->message[0] = 0;
+    return call;
+}
+
+static void free_call(struct call *call)
+{
+    sr_buf_close(&call->request);
+    sr_buf_close(&call->answer);
+    sr_arena_close(&call->arena);
+    sr_arena_close(&call->scratch);
+    sr_free(call);
+}
+
+void call_free_spares(struct strongroom *client)
+{
+    sr_list_each (at, &client->spare) {
+        free_call(call_of(at));
+    }
+    sr_list_init(&client->spare);
+    client->spare_count = 0;
+}
+
+static void run_once(struct call *call, call_step **slot)
+{
+    call_step *step = *slot;
+    *slot = NULL;
+    if (step != NULL) {
+        step(call);
+    }
+}
+
+void call_withdraw(struct call *call)
+{
+    if (call->state == CALL_SENT) {
+        call->maybe_done |=
+            call_has(call, CALL_CHANGES) && call->attempt.sent_bytes == call->request.size;
+        connection_cancel(call);
+        call->state = CALL_QUEUED;
+    }
+    sr_list_remove(&call->link);
+}
+
+void call_drop(struct call *call)
+{
+    if (call == NULL) {
+        return;
+    }
+    struct strongroom *client = call->client;
+    call_withdraw(call);
+    sr_list_remove(&call->active);
+    run_once(call, &call->cleanup);
+    client->references--;
+    if (client->is_closed || client->spare_count == SPARE_CALLS_MAX ||
+        call->request.capacity > SPARE_BYTES_MAX || call->answer.capacity > SPARE_BYTES_MAX) {
+        free_call(call);
+        return;
+    }
+    sr_arena_reset(&call->arena);
+    sr_arena_reset(&call->scratch);
+    sr_list_append(&client->spare, &call->link);
+    client->spare_count++;
+}
+
+void call_finish(struct call *call)
+{
+    call_withdraw(call);
+    sr_list_remove(&call->active);
+    call->state = CALL_READY;
+    loop_deliver(call);
+}
+
+void call_fail(struct call *call, enum strongroom_code code, const char *format, ...)
+{
+    char text[CALL_MESSAGE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    memcpy(call->message, text, strlen(text) + 1);
+    if (call->state != CALL_HELD) {
+        call_finish(call);
+    }
+    call->result.code = call->maybe_done || call->is_repeat ? STRONGROOM_OUTCOME_UNKNOWN : code;
+}
+
+void call_lacks_memory(struct call *call)
+{
+    call_fail(call, STRONGROOM_NO_MEMORY, "out of memory");
+}
+
+void *call_alloc(struct call *call, struct sr_arena *arena, size_t size)
+{
+    void *memory = sr_arena_alloc(arena, size);
+    if (memory == NULL) {
+        call_lacks_memory(call);
+        return NULL;
+    }
+    return memset(memory, 0, size);
+}
+
+char *call_copy(struct call *call, struct sr_arena *arena, struct strongroom_bytes bytes)
+{
+    char *copy =
+        call_alloc(call, arena, (bytes.size < ARENA_BYTES_MAX ? bytes.size : ARENA_BYTES_MAX) + 1);
+    return copy == NULL || bytes.size == 0 ? copy : memcpy(copy, bytes.data, bytes.size);
+}
+
+/* What a step has gone on from is forgotten. False: the call may not go on, and has failed. */
+static bool activate(struct call *call, enum call_state state, call_step *then)
+{
+    struct strongroom *client = call->client;
+    sr_check(call->state == CALL_HELD);
+    struct strongroom_request_id id = call->result.request_id;
+    call->result = (struct strongroom_result){
+        .request_id = call->is_repeat ? id : (struct strongroom_request_id){{0}}};
+    call->message[0] = 0;
+    call->maybe_done = false;
+    call->method.response = NULL;
+    call->state = state;
+    call->then = then;
+    sr_list_append(&client->active, &call->active);
+    if (call->is_chore ? client->is_closed : client->is_shut_down) {
+        call_fail(call, STRONGROOM_CANCELLED, "the client was shut down");
+    } else if (!call->is_chore) {
+        loop_hurry(client);
+    }
+    return call_is_ok(call);
+}
+
+void call_park(struct call *call, struct sr_list *list, uint64_t wake_ms, call_step *then)
+{
+    call->wake_ms = wake_ms;
+    if (activate(call, CALL_PARKED, then) && list != NULL) {
+        sr_list_append(list, &call->link);
+    }
+}
+
+/* Returns where the @size bytes of the request go. NULL: the call has failed. */
+static uint8_t *enqueue(struct call *call, const struct method *method, unsigned traits,
+                        size_t size, call_step *then)
+{
+    if ((traits & CALL_HAS_ID) != 0 && (call->flags & STRONGROOM_REPEATABLE) != 0 &&
+        !call->is_repeat) {
+        traits = (traits & ~(unsigned)CALL_HAS_ID) | CALL_REPEATABLE;
+    }
+    call->is_repeat &= (traits & CALL_HAS_ID) != 0;
+    if (!activate(call, CALL_QUEUED, then)) {
+        return NULL;
+    }
+    call->method = *method;
+    call->traits = traits;
+    call->tries = 0;
+    call->moves = 0;
+    call->wake_ms = 0;
+    call->maybe_done = call->is_repeat;
+    call->is_repeat = false;
+    sr_buf_clear(&call->request);
+    if (size > REQUEST_BYTES_MAX) {
+        call_fail(call, STRONGROOM_INVALID, "the request is too large: it has %zu bytes", size);
+        return NULL;
+    }
+    if (!sr_buf_try_reserve(&call->request, GRPC_PREFIX_BYTES + size)) {
+        call_lacks_memory(call);
+        return NULL;
+    }
+    sr_list_append(&call->client->sendable, &call->link);
+    call->client->has_work = true;
+    uint8_t *prefix = sr_buf_extend(&call->request, GRPC_PREFIX_BYTES + size);
+    prefix[0] = 0;
+    sr_put_u32(prefix + 1, (uint32_t)size);
+    return prefix + GRPC_PREFIX_BYTES;
+}
+
+void call_send(struct call *call, const struct method *method, unsigned traits,
+               const ProtobufCMessage *request, call_step *then)
+{
+    uint8_t *room =
+        enqueue(call, method, traits, protobuf_c_message_get_packed_size(request), then);
+    if (room != NULL) {
+        protobuf_c_message_pack(request, room);
+    }
+}
+
+void call_send_packed(struct call *call, const struct method *method, unsigned traits,
+                      struct strongroom_bytes request, call_step *then)
+{
+    uint8_t *room = enqueue(call, method, traits, request.size, then);
+    if (room != NULL && request.size > 0) {
+        memcpy(room, request.data, request.size);
+    }
+}
+
+bool call_unpack(struct call *call, const ProtobufCMessageDescriptor *descriptor,
+                 struct sr_bytes packed)
+{
+    struct sr_err err;
+    sr_arena_reset(&call->arena);
+    call->response = sr_message_unpack(descriptor, &call->arena, packed.data, packed.size, &err);
+    if (call->response == NULL) {
+        call_fail(call, err.status == SR_LIMIT ? STRONGROOM_NO_MEMORY : STRONGROOM_PROTOCOL,
+                  "the answer: %s", err.text);
+    }
+    return call->response != NULL;
+}
+
+static void unpack_answer(struct call *call)
+{
+    struct sr_bytes packed = {call->answer.data + GRPC_PREFIX_BYTES,
+                              call->answer.size - GRPC_PREFIX_BYTES};
+    bool is_long = packed.size > LOCKED_UNPACK_BYTES_MAX && !call->is_chore;
+    if (is_long) {
+        client_unlock(call->client);
+    }
+    (void)call_unpack(call, call->method.response, packed);
+    if (is_long) {
+        client_lock(call->client);
+    }
+}
+
+bool call_advance(struct call *call)
+{
+    sr_check(call->state == CALL_READY);
+    sr_list_remove(&call->link);
+    call->state = CALL_HELD;
+    if (call_is_ok(call) && call->method.response != NULL && !call_has(call, CALL_STREAM)) {
+        unpack_answer(call);
+    }
+    run_once(call, &call->then);
+    if (call->state != CALL_HELD) {
+        return false;
+    }
+    run_once(call, &call->cleanup);
+    call->client->call_count -= !call->is_chore;
+    result_explain(call);
+    return true;
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The inside of a client. One mutex guards all of it, with its calls, streams and caches. Each
+ * function of this folder's private headers needs that mutex, unless it says otherwise.
+ *
+ *   kv, txn, range, watch, lease, lock, records, cache    make requests of what the user wants
+ *   call, loop                                            queue them, wait, deliver the results
+ *   routing, retry, probe, login                          decide where they go, and whether again
+ *   endpoint, connection, transport                       one node: HTTP/2, TLS, a socket
+ *
+ * Nothing here aborts for lack of memory: all of it comes from sr_try_alloc.
+ */
+#ifndef SR_CLIENT_LIB_CLIENT_H
+#define SR_CLIENT_LIB_CLIENT_H
+
+#include <pthread.h>
+
+#include "client/lib/call.h"
+#include "client/lib/credentials.h"
+#include "client/lib/login.h"
+
+#define CLIENT_ENDPOINTS_MAX 48 /* those of the config, and those that members advertise */
+
+struct strongroom {
+    pthread_mutex_t mutex;
+    size_t references; /* the user's, and one for each call, stream and cache */
+    bool is_shut_down; /* the user's calls are refused */
+    bool is_closed;    /* all calls are */
+    uint64_t now_ms;   /* when the present call or turn began; it counts a suspend of the machine */
+    unsigned random;   /* for rand_r: jitter, and nothing secret */
+
+    /* Of the config. */
+    uint32_t timeout_ms;
+    uint32_t silence_ms;
+    uint32_t calls_max;
+    bool only_endpoints;
+    bool is_plain; /* http:// */
+    char zone[256];
+    struct credentials credentials;
+    struct login login;
+
+    /* The cluster. */
+    struct endpoint *endpoints[CLIENT_ENDPOINTS_MAX];
+    size_t endpoint_count;
+    uint64_t cluster_id; /* 0: none has answered yet */
+    uint64_t term;       /* the greatest that had a leader */
+    uint32_t feature_level;
+    uint64_t alert_since_ms; /* calls have trouble, so nodes are probed often */
+    uint64_t alert_until_ms;
+
+    /* Calls. */
+    struct sr_list active;      /* all whose deadline counts */
+    struct sr_list sendable;    /* these wait for the next turn, or for room */
+    struct sr_list delayed;     /* these wait for a time, a node, or the login */
+    struct sr_list chores;      /* ready, and the library's own */
+    struct sr_list completions; /* ready, and asynchronous */
+    struct sr_list spare;       /* kept for their memory */
+    size_t spare_count;
+    size_t call_count;            /* the user's that are under way */
+    enum strongroom_code refusal; /* why call_begin gave NULL */
+    uint64_t next_id[2];          /* random; the first counts on */
+    size_t stream_count;
+    struct sr_list keepers;
+    size_t keeper_count;
+    size_t revoke_count; /* of leases that are revoked in the background */
+
+    /* The loop. */
+    int poller; /* epoll: sockets, lookups, `timer`, `wake` */
+    int timer;
+    int wake;  /* eventfd: there is work */
+    int outer; /* epoll, the one of strongroom_fd: `poller`, `ready` */
+    int ready; /* eventfd: there are completions */
+    uint32_t tick_ms;
+    bool has_work;
+    bool is_woken;
+    bool is_ready;
+    bool is_dispatching;
+    struct sr_list waiters; /* threads in synchronous calls */
+    struct waiter *driver;  /* the one of them that sleeps on `poller` */
+    bool has_thread;
+    pthread_t thread;
+};
+
+/* Take the mutex, which the caller does not hold. */
+void client_lock(struct strongroom *client);
+/* Wake who has work now, and give the mutex back. This frees a client without references. */
+void client_unlock(struct strongroom *client);
+/* Set now_ms. */
+void client_read_clock(struct strongroom *client);
+/* A pause before try number @tries + 1: @first_ms, doubled each time up to @most_ms, less up to a
+ * half at random. */
+uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned first_ms,
+                           unsigned most_ms);
+/* Fill in a new @client from @config. SR_INVALID names the field. SR_LIMIT: no memory. */
+int client_configure(struct strongroom *client, const struct strongroom_config *config,
+                     struct sr_err *err);
+
+#endif

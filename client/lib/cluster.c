@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The members and the status, for the user.
+ */
+#include "client/lib/probe.h"
+#include "proto/strongroom.pb-c.h"
+
+static void ask_any_node(struct call *call, const struct method *method, call_step *then)
+{
+    call_send_packed(call, method, CALL_REPEATABLE, (struct strongroom_bytes){0}, then);
+}
+
+static struct strongroom_member *add_members(struct call *call, size_t count)
+{
+    struct strongroom_member *members = call_alloc(call, &call->arena, count * sizeof(*members));
+    call->result.members = members;
+    call->result.member_count = members == NULL ? 0 : count;
+    return members;
+}
+
+static void on_members_of_etcd(struct call *call)
+{
+    const Etcdserverpb__MemberListResponse *list = call->response;
+    struct strongroom_member *members =
+        call_is_ok(call) ? add_members(call, list->n_members) : NULL;
+    for (size_t i = 0; members != NULL && i < list->n_members; i++) {
+        const Etcdserverpb__Member *one = list->members[i];
+        members[i] = (struct strongroom_member){
+            one->id,           one->name,     "", (const char *const *)one->clienturls,
+            one->n_clienturls, one->islearner};
+    }
+}
+
+static void on_members(struct call *call)
+{
+    if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
+        ask_any_node(call, &method_member_list, on_members_of_etcd);
+        return;
+    }
+    const Strongroom__V1__MemberStatusResponse *list = call->response;
+    struct strongroom_member *members =
+        call_is_ok(call) ? add_members(call, list->n_members) : NULL;
+    for (size_t i = 0; members != NULL && i < list->n_members; i++) {
+        const Strongroom__V1__Member *one = list->members[i];
+        members[i] = (struct strongroom_member){one->id,
+                                                one->name,
+                                                one->zone,
+                                                (const char *const *)one->client_urls,
+                                                one->n_client_urls,
+                                                one->role != STRONGROOM__V1__ROLE__VOTER};
+    }
+}
+
+enum strongroom_code strongroom_get_members(struct strongroom *client,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        ask_any_node(call, &method_member_status, on_members);
+    }
+    return call_run(client, call, ret);
+}
+
+static void on_node_status(struct call *call)
+{
+    const Etcdserverpb__StatusResponse *response = call->response;
+    if (call_is_ok(call) && response->header == NULL) {
+        call_fail(call, STRONGROOM_PROTOCOL, "the answer has no header");
+        return;
+    }
+    struct strongroom_status *status =
+        call_is_ok(call) ? call_alloc(call, &call->arena, sizeof(*status)) : NULL;
+    if (status == NULL) {
+        return;
+    }
+    *status = (struct strongroom_status){
+        .cluster_id = response->header->cluster_id,
+        .member_id = response->header->member_id,
+        .leader_id = response->leader,
+        .term = response->raftterm,
+        .database_bytes = response->dbsize,
+        .version = response->version,
+        .alarms = (const char *const *)response->errors,
+        .alarm_count = response->n_errors,
+        .exactly_once = !call->attempt.is_to_etcd,
+    };
+    call->result.status = status;
+    call->result.revision = response->header->revision;
+}
+
+enum strongroom_code strongroom_get_status(struct strongroom *client,
+                                           const struct strongroom_options *options,
+                                           const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        ask_any_node(call, &method_status, on_node_status);
+    }
+    return call_run(client, call, ret);
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks a struct strongroom_config, and copies it into a client.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/lib/endpoint.h"
+
+#define GIVEN_ENDPOINTS_MAX 32
+
+static const char *setting(const struct strongroom_config *config, const char *value,
+                           const char *variable)
+{
+    if (value == NULL && config->from_environment) {
+        value = secure_getenv(variable);
+    }
+    return value == NULL ? "" : value;
+}
+
+static int take_endpoints(struct strongroom *client, const char *text, struct sr_err *err)
+{
+    if (*text == 0) {
+        return sr_err_set(err, SR_INVALID, "endpoints: there are none (STRONGROOM_ENDPOINTS)");
+    }
+    for (size_t number = 1; *text != 0; number++) {
+        struct address address;
+        size_t size = strcspn(text, ", ");
+        if (!address_parse(text, size, &address)) { /* the text may hold a password */
+            return sr_err_set(err, SR_INVALID,
+                              "endpoints: number %zu is not like https://host:port", number);
+        }
+        if (number > GIVEN_ENDPOINTS_MAX) {
+            return sr_err_set(err, SR_INVALID, "endpoints: more than %d", GIVEN_ENDPOINTS_MAX);
+        }
+        if (number > 1 && address.is_plain != client->is_plain) {
+            return sr_err_set(err, SR_INVALID, "endpoints: some have TLS, and some have not");
+        }
+        client->is_plain = address.is_plain;
+        struct endpoint *endpoint = endpoint_add(client, &address);
+        if (endpoint == NULL) {
+            return sr_err_set(err, SR_LIMIT, "out of memory");
+        }
+        endpoint->is_given = true;
+        text += size + strspn(text + size, ", ");
+    }
+    return SR_OK;
+}
+
+static int take_texts(struct strongroom *client, const struct strongroom_config *config,
+                      struct sr_err *err)
+{
+    struct pem_paths *paths = &client->credentials.paths;
+#define TEXT(field, variable, to)                                                                  \
+    {                                                                                              \
+#field, setting(config, config->field, "STRONGROOM_" variable), to, sizeof(to)             \
+    }
+    const struct {
+        const char *field;
+        const char *value;
+        char *to;
+        size_t room;
+    } texts[] = {
+        TEXT(ca, "CACERT", paths->of[PEM_CA]),
+        TEXT(certificate, "CERT", paths->of[PEM_CERTIFICATE]),
+        TEXT(private_key, "KEY", paths->of[PEM_KEY]),
+        TEXT(user, "USER", client->login.user),
+        TEXT(password, "PASSWORD", client->login.password),
+        TEXT(zone, "ZONE", client->zone),
+    };
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (memccpy(texts[i].to, texts[i].value, 0, texts[i].room) == NULL) {
+            return sr_err_set(err, SR_INVALID, "%s: longer than %zu bytes", texts[i].field,
+                              texts[i].room - 1);
+        }
+    }
+    if ((paths->of[PEM_CERTIFICATE][0] == 0) != (paths->of[PEM_KEY][0] == 0)) {
+        return sr_err_set(err, SR_INVALID, "certificate, private_key: each needs the other");
+    }
+    if (client->login.user[0] == 0 && config->password != NULL && *config->password != 0) {
+        return sr_err_set(err, SR_INVALID, "password: it needs a user");
+    }
+    return SR_OK;
+}
+
+int client_configure(struct strongroom *client, const struct strongroom_config *config,
+                     struct sr_err *err)
+{
+    client->timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : 10000;
+    client->silence_ms = config->silence_ms != 0 ? config->silence_ms : 300;
+    client->calls_max = config->calls_max != 0 ? config->calls_max : 16384;
+    client->only_endpoints = config->only_endpoints;
+    int status =
+        take_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err);
+    if (status == SR_OK) {
+        status = take_texts(client, config, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    client->login.is_wanted = client->login.is_awaited = client->login.user[0] != 0;
+    return client->is_plain ? SR_OK : credentials_open(&client->credentials, err);
+}

@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The HTTP/2 session of an endpoint, and the requests that go into it. Frames are gathered, so that
+ * all calls of a turn share one TLS record and one system call.
+ */
+#include <string.h>
+
+#include "client/lib/endpoint.h"
+#include "client/lib/retry.h"
+
+#define RECORD_BYTES            16384
+#define READS_A_TURN            32 /* then deadlines get their turn */
+#define WRITES_A_TURN           128
+#define STREAM_WINDOW_BYTES     (1 << 20)
+#define CONNECTION_WINDOW_BYTES (8 << 20)
+#define OPEN_STREAMS_MAX        4096
+
+static void note_queued(struct endpoint *endpoint, int error)
+{
+    endpoint->connection.lacks_memory |= error == NGHTTP2_ERR_NOMEM;
+    endpoint->client->has_work = true;
+}
+
+int connection_open(struct endpoint *endpoint, struct sr_err *err)
+{
+    static const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES}};
+    struct connection *connection = &endpoint->connection;
+    nghttp2_mem allocator = pool_allocator(&connection->pool);
+    nghttp2_session_callbacks *callbacks = NULL;
+    nghttp2_option *option = NULL;
+    nghttp2_session *session = NULL;
+    if (nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0) {
+        connection_set_callbacks(callbacks);
+        nghttp2_option_set_no_auto_window_update(option, 1);
+        if (nghttp2_session_client_new3(&session, callbacks, endpoint, option, &allocator) == 0) {
+            connection->session = session;
+        }
+    }
+    nghttp2_session_callbacks_del(callbacks);
+    nghttp2_option_del(option);
+    if (connection->session == NULL) {
+        return sr_err_set(err, SR_IO, "out of memory");
+    }
+    note_queued(endpoint, nghttp2_submit_settings(session, 0, settings,
+                                                  sizeof(settings) / sizeof(settings[0])));
+    note_queued(endpoint,
+                nghttp2_session_set_local_window_size(session, 0, 0, CONNECTION_WINDOW_BYTES));
+    return SR_OK;
+}
+
+void connection_close(struct endpoint *endpoint, const char *reason)
+{
+    struct connection *connection = &endpoint->connection;
+    sr_list_each (at, &connection->calls) {
+        call_of(at)->attempt.stream_id = 0;
+        retry_broken(call_of(at), reason);
+    }
+    nghttp2_session_del(connection->session);
+    pool_close(&connection->pool);
+    sr_buf_wipe(&connection->output);
+    *connection = (struct connection){0};
+    sr_list_init(&connection->calls);
+}
+
+int connection_read(struct endpoint *endpoint, struct sr_err *err)
+{
+    uint8_t data[RECORD_BYTES];
+    endpoint->connection.has_unread = false;
+    for (unsigned reads = 1;; reads++) {
+        size_t size = sizeof(data);
+        int status = transport_read(&endpoint->transport, data, &size, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        endpoint->node.quiet_since_ms = endpoint->client->now_ms;
+        ssize_t taken = nghttp2_session_mem_recv(endpoint->connection.session, data, size);
+        if (taken < 0) {
+            return sr_err_set(err, SR_IO, "HTTP/2: %s", nghttp2_strerror((int)taken));
+        }
+        bool has_buffered = transport_has_buffered(&endpoint->transport);
+        if (reads == READS_A_TURN || (size < sizeof(data) && !has_buffered)) {
+            endpoint->connection.has_unread = has_buffered;
+            return SR_OK;
+        }
+    }
+}
+
+static int gather_frames(struct connection *connection, struct sr_err *err)
+{
+    while (connection->output.size < RECORD_BYTES) {
+        const uint8_t *data = NULL;
+        ssize_t size = connection->lacks_memory
+                           ? NGHTTP2_ERR_NOMEM
+                           : nghttp2_session_mem_send(connection->session, &data);
+        if (size <= 0) {
+            return size == 0 ? SR_OK
+                             : sr_err_set(err, SR_IO, "HTTP/2: %s", nghttp2_strerror((int)size));
+        }
+        connection->lacks_memory |= !sr_buf_try_append(&connection->output, data, (size_t)size);
+    }
+    return SR_OK;
+}
+
+int connection_write(struct endpoint *endpoint, struct sr_err *err)
+{
+    struct connection *connection = &endpoint->connection;
+    int status = gather_frames(connection, err);
+    for (unsigned writes = 0; status == SR_OK && connection->output.size > 0; writes++) {
+        size_t size = connection->output.size;
+        if (writes == WRITES_A_TURN) {
+            return SR_AGAIN;
+        }
+        status = transport_write(&endpoint->transport, connection->output.data, &size, err);
+        if (status == SR_OK) {
+            sr_buf_consume(&connection->output, size);
+            status = gather_frames(connection, err);
+        }
+    }
+    if (status == SR_OK && !nghttp2_session_want_read(connection->session)) {
+        return sr_err_set(err, SR_IO,
+                          endpoint->node.is_probed ? "the node ended the connection"
+                                                   : "it does not serve gRPC over HTTP/2");
+    }
+    return status;
+}
+
+bool connection_takes_calls(const struct endpoint *endpoint)
+{
+    return endpoint->state == ENDPOINT_CONNECTED &&
+           nghttp2_session_check_request_allowed(endpoint->connection.session);
+}
+
+bool connection_has_room(const struct endpoint *endpoint)
+{
+    const struct connection *connection = &endpoint->connection;
+    size_t most = nghttp2_session_get_remote_settings(connection->session,
+                                                      NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+    most = most < OPEN_STREAMS_MAX ? most : OPEN_STREAMS_MAX;
+    return connection->open_streams == 0 ||
+           connection->open_streams + 1 < most; /* one is the probe's */
+}
+
+static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t room,
+                            uint32_t *flags, nghttp2_data_source *source, void *arg)
+{
+    (void)source;
+    (void)arg;
+    struct call *call = nghttp2_session_get_stream_user_data(session, stream_id);
+    if (call == NULL) {
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    }
+    size_t left = call->request.size - call->attempt.sent_bytes;
+    size_t size = left < room ? left : room;
+    memcpy(out, call->request.data + call->attempt.sent_bytes, size);
+    call->attempt.sent_bytes += size;
+    *flags |= size == left ? NGHTTP2_DATA_FLAG_EOF : 0;
+    return (ssize_t)size;
+}
+
+static nghttp2_nv header(const char *name, const char *value, uint8_t flags)
+{
+    return (nghttp2_nv){(uint8_t *)(uintptr_t)name, (uint8_t *)(uintptr_t)value, strlen(name),
+                        strlen(value), flags | NGHTTP2_NV_FLAG_NO_COPY_NAME};
+}
+
+static int32_t submit_request(struct endpoint *endpoint, struct call *call)
+{
+    const uint8_t constant = NGHTTP2_NV_FLAG_NO_COPY_VALUE;
+    const char *token = endpoint->client->login.token;
+    char id[2 * sizeof(call->result.request_id) + 1] = {0};
+    size_t count = 6;
+    nghttp2_nv headers[9] = {
+        header(":method", "POST", constant),
+        header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
+        header(":path", call->method.path, 0),
+        header(":authority", strchr(endpoint->address.url, '/') + 2, constant),
+        header("content-type", "application/grpc", constant),
+        header("te", "trailers", constant),
+    };
+    if (call_has(call, CALL_NEEDS_LEADER)) {
+        headers[count++] = header("hasleader", "true", constant);
+    }
+    if (*token != 0 && !call_has(call, CALL_LOGIN)) {
+        headers[count++] = header("token", token, 0);
+    }
+    if (call_has(call, CALL_HAS_ID) && !endpoint->node.is_etcd) {
+        for (size_t i = 0; i < sizeof(id) - 1; i++) {
+            id[i] =
+                "0123456789abcdef"[call->result.request_id.bytes[i / 2] >> (i % 2 == 0 ? 4 : 0) &
+                                   15];
+        }
+        headers[count++] = header("strongroom-request-id", id, NGHTTP2_NV_FLAG_NO_INDEX);
+    }
+    return nghttp2_submit_request(endpoint->connection.session, NULL, headers, count,
+                                  &(nghttp2_data_provider){.read_callback = read_request}, call);
+}
+
+void connection_send(struct endpoint *endpoint, struct call *call)
+{
+    struct strongroom *client = endpoint->client;
+    sr_check(call->state == CALL_QUEUED);
+    int32_t stream_id = submit_request(endpoint, call);
+    note_queued(endpoint, stream_id);
+    if (stream_id < 0) {
+        call_lacks_memory(call);
+        return;
+    }
+    call->state = CALL_SENT;
+    call->attempt = (struct attempt){.endpoint = endpoint,
+                                     .is_to_etcd = endpoint->node.is_etcd,
+                                     .stream_id = stream_id,
+                                     .sent_ms = client->now_ms,
+                                     .login = client->login.number,
+                                     .grpc_code = -1};
+    memcpy(call->url, endpoint->address.url, strlen(endpoint->address.url) + 1);
+    sr_buf_clear(&call->answer);
+    sr_list_remove(&call->link);
+    sr_list_append(&endpoint->connection.calls, &call->link);
+    endpoint->connection.open_streams++;
+    if (endpoint->node.waiting_since_ms == 0 && !call_has(call, CALL_LONG)) {
+        endpoint->node.waiting_since_ms = client->now_ms;
+    }
+}
+
+void connection_cancel(struct call *call)
+{
+    struct endpoint *endpoint = call->attempt.endpoint;
+    nghttp2_session *session = endpoint->connection.session;
+    if (call->attempt.stream_id != 0) {
+        (void)nghttp2_session_set_stream_user_data(session, call->attempt.stream_id, NULL);
+        note_queued(endpoint,
+                    nghttp2_submit_rst_stream(session, 0, call->attempt.stream_id, NGHTTP2_CANCEL));
+    }
+}
+
+void connection_consume(struct call *call, size_t size)
+{
+    struct endpoint *endpoint = call->attempt.endpoint;
+    note_queued(endpoint, nghttp2_session_consume_stream(endpoint->connection.session,
+                                                         call->attempt.stream_id, size));
+}
+
+void connection_ping(struct endpoint *endpoint)
+{
+    uint8_t sent_ms[8];
+    sr_put_u64(sent_ms, endpoint->client->now_ms);
+    note_queued(endpoint, nghttp2_submit_ping(endpoint->connection.session, 0, sent_ms));
+    endpoint->node.quiet_since_ms = endpoint->client->now_ms;
+}

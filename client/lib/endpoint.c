@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes the connection to one node, and makes it again. All endpoints are connected ahead of need,
+ * so that a failover waits for no handshake.
+ */
+#include "client/lib/endpoint.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+
+#include "client/lib/loop.h"
+#include "client/lib/probe.h"
+#include "client/lib/routing.h"
+
+#define CONNECT_MS     2000
+#define HANDSHAKE_MS   10000
+#define PAUSE_FIRST_MS 20
+#define PAUSE_MOST_MS  1000
+
+struct endpoint *endpoint_add(struct strongroom *client, const struct address *address)
+{
+    for (size_t i = 0; i < client->endpoint_count; i++) {
+        if (strcmp(client->endpoints[i]->address.url, address->url) == 0) {
+            return client->endpoints[i];
+        }
+    }
+    struct endpoint *endpoint =
+        client->endpoint_count < CLIENT_ENDPOINTS_MAX ? sr_try_alloc(sizeof(*endpoint)) : NULL;
+    if (endpoint != NULL) {
+        *endpoint = (struct endpoint){.client = client,
+                                      .address = *address,
+                                      .lot = (unsigned)rand_r(&client->random) % 256,
+                                      .polled_fd = -1,
+                                      .transport.fd = -1};
+        sr_list_init(&endpoint->connection.calls);
+        client->endpoints[client->endpoint_count++] = endpoint;
+    }
+    return endpoint;
+}
+
+/* Closing a descriptor is not enough: a child of fork may have it, too. */
+static void stop_polling(struct endpoint *endpoint)
+{
+    if (endpoint->polled_fd >= 0) {
+        (void)loop_poll(endpoint->client, EPOLL_CTL_DEL, endpoint->polled_fd, 0);
+        endpoint->polled_fd = -1;
+    }
+}
+
+static int poll_for(struct endpoint *endpoint, int fd, struct sr_err *err)
+{
+    /* For what a turn has left, EPOLLOUT brings the next one at once. */
+    bool has_more = endpoint->connection.has_unread || endpoint->connection.output.size > 0;
+    uint32_t events = EPOLLIN | (has_more || endpoint->transport.is_blocked ? EPOLLOUT : 0);
+    bool is_new = endpoint->polled_fd < 0;
+    sr_check(is_new || endpoint->polled_fd == fd);
+    if ((is_new || events != endpoint->polled_events) &&
+        !loop_poll(endpoint->client, is_new ? EPOLL_CTL_ADD : EPOLL_CTL_MOD, fd, events)) {
+        return sr_err_set(err, SR_IO, "epoll: %m");
+    }
+    endpoint->polled_fd = fd;
+    endpoint->polled_events = events;
+    return SR_OK;
+}
+
+static void end_lookup(struct endpoint *endpoint)
+{
+    if (endpoint->lookup != NULL) {
+        lookup_release(endpoint->lookup);
+    }
+    endpoint->lookup = NULL;
+    endpoint->untried = NULL;
+}
+
+static void enter(struct endpoint *endpoint, enum endpoint_state state, uint64_t for_ms)
+{
+    endpoint->state = state;
+    endpoint->due_ms = for_ms == CALL_NEVER ? CALL_NEVER : endpoint->client->now_ms + for_ms;
+}
+
+void endpoint_fail(struct endpoint *endpoint, const char *reason)
+{
+    struct strongroom *client = endpoint->client;
+    snprintf(endpoint->failure, sizeof(endpoint->failure), "%s", reason);
+    enter(endpoint, ENDPOINT_IDLE,
+          client_backoff_ms(client, endpoint->failures++, PAUSE_FIRST_MS, PAUSE_MOST_MS));
+    call_drop(endpoint->probe);
+    endpoint->probe = NULL;
+    connection_close(endpoint, endpoint->failure);
+    stop_polling(endpoint);
+    transport_close(&endpoint->transport);
+    end_lookup(endpoint);
+    endpoint->node = (struct node){0};
+}
+
+void endpoint_remove(struct strongroom *client, size_t index)
+{
+    endpoint_fail(client->endpoints[index], "it is no longer a member");
+    sr_free(client->endpoints[index]);
+    client->endpoints[index] = client->endpoints[--client->endpoint_count];
+}
+
+/* Try the next address of the host. If there is none, @err keeps what it says. */
+static int connect_next(struct endpoint *endpoint, struct sr_err *err)
+{
+    int status = SR_IO;
+    for (; status != SR_OK && endpoint->untried != NULL;
+         endpoint->untried = endpoint->untried->ai_next) {
+        stop_polling(endpoint);
+        transport_close(&endpoint->transport);
+        status = transport_connect(&endpoint->transport, endpoint->untried, err);
+    }
+    enter(endpoint, ENDPOINT_CONNECTING, CONNECT_MS);
+    return status == SR_OK ? poll_for(endpoint, endpoint->transport.fd, err) : status;
+}
+
+static int go_on_looking_up(struct endpoint *endpoint, struct sr_err *err)
+{
+    struct lookup *lookup = endpoint->lookup;
+    if (!atomic_load(&lookup->is_done)) {
+        return SR_AGAIN;
+    }
+    if (lookup->error != 0) {
+        return sr_err_set(err, SR_IO, "the name cannot be resolved: %s",
+                          gai_strerror(lookup->error));
+    }
+    if (!endpoint->address.is_plain && lookup->files_err.status == SR_OK) {
+        (void)credentials_update(&endpoint->client->credentials, &lookup->files, err);
+    }
+    endpoint->untried = lookup->found;
+    return connect_next(endpoint, err);
+}
+
+static int go_on_shaking_hands(struct endpoint *endpoint, struct sr_err *err)
+{
+    SSL_CTX *context = endpoint->client->credentials.context;
+    int status = endpoint->address.is_plain ? SR_OK
+                                            : transport_handshake(&endpoint->transport, context,
+                                                                  endpoint->address.host, err);
+    if (status == SR_AGAIN) {
+        return poll_for(endpoint, endpoint->transport.fd, err);
+    }
+    if (status != SR_OK || connection_open(endpoint, err) != SR_OK) {
+        return SR_IO;
+    }
+    enter(endpoint, ENDPOINT_CONNECTED, CALL_NEVER);
+    probe_tick(endpoint);
+    return connection_read(endpoint, err);
+}
+
+static int go_on_connecting(struct endpoint *endpoint, struct sr_err *err)
+{
+    int status = transport_is_connected(&endpoint->transport, err);
+    if (status != SR_OK) {
+        return status == SR_AGAIN ? status : connect_next(endpoint, err);
+    }
+    end_lookup(endpoint);
+    enter(endpoint, ENDPOINT_SHAKING_HANDS, HANDSHAKE_MS);
+    return go_on_shaking_hands(endpoint, err);
+}
+
+void endpoint_on_event(struct strongroom *client, int fd)
+{
+    static int (*const go_on[])(struct endpoint *, struct sr_err *) = {
+        [ENDPOINT_LOOKING_UP] = go_on_looking_up,
+        [ENDPOINT_CONNECTING] = go_on_connecting,
+        [ENDPOINT_SHAKING_HANDS] = go_on_shaking_hands,
+        [ENDPOINT_CONNECTED] = connection_read,
+    };
+    for (size_t i = 0; i < client->endpoint_count; i++) {
+        struct endpoint *endpoint = client->endpoints[i];
+        struct sr_err err;
+        if (endpoint->polled_fd == fd && go_on[endpoint->state](endpoint, &err) == SR_IO) {
+            endpoint_fail(endpoint, err.text);
+        }
+    }
+}
+
+/* It has no time limit, since each new one would leave another thread behind. */
+static int begin_lookup(struct endpoint *endpoint, struct sr_err *err)
+{
+    endpoint->lookup = lookup_start(&endpoint->address, &endpoint->client->credentials.paths);
+    if (endpoint->lookup == NULL) {
+        return sr_err_set(err, SR_IO, "the name cannot be resolved: %m");
+    }
+    enter(endpoint, ENDPOINT_LOOKING_UP, CALL_NEVER);
+    return poll_for(endpoint, endpoint->lookup->fd, err);
+}
+
+void endpoint_tick(struct endpoint *endpoint)
+{
+    if (endpoint->client->now_ms < endpoint->due_ms) {
+        return;
+    }
+    struct sr_err err;
+    (void)sr_err_set(&err, SR_IO, "%s: timed out",
+                     endpoint->state == ENDPOINT_CONNECTING ? "connect" : "TLS");
+    int status = endpoint->state == ENDPOINT_IDLE ? begin_lookup(endpoint, &err)
+                                                  : connect_next(endpoint, &err);
+    if (status != SR_OK) {
+        endpoint_fail(endpoint, err.text);
+    }
+}
+
+void endpoint_flush(struct endpoint *endpoint)
+{
+    struct sr_err err;
+    if (endpoint->state != ENDPOINT_CONNECTED) {
+        return;
+    }
+    if (connection_write(endpoint, &err) == SR_IO ||
+        poll_for(endpoint, endpoint->transport.fd, &err) != SR_OK) {
+        if (endpoint->transport.error != 0) {
+            (void)connection_read(endpoint, &err); /* its last answers, or an alert that says why */
+        }
+        endpoint_fail(endpoint, err.text);
+    }
+}

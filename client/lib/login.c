@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Ten wrong passwords lock a user out, on all machines. So after a refusal, calls fail at once for
+ * a while, and only a later call causes another login.
+ */
+#include "client/lib/login.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/probe.h"
+#include "client/lib/routing.h"
+#include "proto/auth.pb-c.h"
+
+#define PAUSE_MS         100
+#define PAUSE_PROBE_MS   5000 /* only a probe has asked for it */
+#define PAUSE_REFUSED_MS 30000
+
+static const struct method method_authenticate = {"/etcdserverpb.Auth/Authenticate",
+                                                  &etcdserverpb__authenticate_response__descriptor};
+
+static void take_token(struct strongroom *client, const char *token)
+{
+    struct login *login = &client->login;
+    snprintf(login->token, sizeof(login->token), "%s", token);
+    login->number++;
+    login->is_wanted = false;
+    login->is_awaited = false;
+    for (size_t i = 0; i < client->endpoint_count; i++) { /* now they will tell who leads */
+        client->endpoints[i]->node.probed_ms = 0;
+        probe_tick(client->endpoints[i]);
+    }
+}
+
+static void on_login(struct call *call)
+{
+    struct strongroom *client = call->client;
+    struct login *login = &client->login;
+    login->ended_ms = client->now_ms;
+    if (call_is_ok(call)) {
+        char *token = ((Etcdserverpb__AuthenticateResponse *)call->response)->token;
+        take_token(client, token);
+        explicit_bzero(token, strlen(token));
+    } else if (sr_api_error_of_text(call->message) == SR_API_AUTH_NOT_ENABLED) {
+        take_token(client, "");
+    } else if (call->result.grpc_code != 0) {
+        snprintf(login->refusal, sizeof(login->refusal), "%.255s", call->message);
+    }
+    routing_news(client);
+}
+
+static void wipe_login(struct call *call)
+{
+    call->client->login.call = NULL;
+    sr_buf_wipe(&call->request);
+    sr_buf_wipe(&call->answer);
+}
+
+void login_begin(struct strongroom *client)
+{
+    struct login *login = &client->login;
+    bool was_refused = login->refusal[0] != 0;
+    uint64_t pause_ms = was_refused         ? PAUSE_REFUSED_MS
+                        : login->is_awaited ? PAUSE_MS
+                                            : PAUSE_PROBE_MS;
+    if (!login->is_wanted || login->call != NULL || client->now_ms - login->ended_ms < pause_ms ||
+        (was_refused && sr_list_is_empty(&client->sendable))) {
+        return;
+    }
+    login->call = call_new(client, NULL);
+    if (login->call == NULL) {
+        return;
+    }
+    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    request.name = login->user;
+    request.password = login->password;
+    login->refusal[0] = 0;
+    login->call->cleanup = wipe_login;
+    call_send(login->call, &method_authenticate,
+              CALL_READ | CALL_TO_LEADER | CALL_LONG | CALL_LOGIN, &request.base, on_login);
+}
+
+bool login_again(struct strongroom *client, uint64_t number)
+{
+    struct login *login = &client->login;
+    if (login->user[0] != 0 && number == login->number) {
+        login->is_wanted = true;
+        login->is_awaited = true;
+    }
+    return login->user[0] != 0;
+}
+
+bool login_may_help(const struct call *call, enum sr_api_error error)
+{
+    struct login *login = &call->client->login;
+    bool has_ended = error == SR_API_INVALID_TOKEN || error == SR_API_AUTH_REVISION_OLD;
+    if (call_has(call, CALL_PROBE | CALL_LOGIN)) {
+        login->is_wanted |=
+            has_ended && login->user[0] != 0 && call->attempt.login == login->number;
+        return false;
+    }
+    /* Authentication may have been turned on since the login. */
+    bool had_none = login->token[0] == 0 || call->attempt.login != login->number;
+    bool needs_one = error == SR_API_USER_EMPTY || error == SR_API_PERMISSION_DENIED;
+    return (has_ended || (needs_one && had_none && call->tries < 3)) &&
+           login_again(call->client, call->attempt.login);
+}
+
+enum strongroom_code strongroom_set_password(struct strongroom *client, const char *password)
+{
+    if (client == NULL || password == NULL || strlen(password) >= sizeof(client->login.password)) {
+        return STRONGROOM_INVALID;
+    }
+    struct login *login = &client->login;
+    client_lock(client);
+    call_drop(login->call); /* it has the old one */
+    explicit_bzero(login->password, sizeof(login->password));
+    memcpy(login->password, password, strlen(password));
+    login->refusal[0] = 0;
+    client_unlock(client);
+    return STRONGROOM_OK;
+}

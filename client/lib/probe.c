@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A node of ours tells all by MemberStatus. An etcd does not know that method, which is how we
+ * recognise it, and is asked for Status and MemberList. So is, for the list, a node that wants a
+ * login first.
+ *
+ * One PING goes with each probe, and no other: an etcd throws out a client that sends PINGs while
+ * it gets no answers.
+ */
+#include "client/lib/probe.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/routing.h"
+#include "proto/strongroom.pb-c.h"
+
+#define EVERY_ALERT_MS 40 /* in the first seconds of a trouble */
+#define LONG_ALERT_MS  3000
+#define EVERY_BUSY_MS  200 /* later; and a node that has calls of ours, or has no leader */
+#define EVERY_IDLE_MS  5000
+#define DEAD_MS        10000 /* beyond silence_ms */
+
+const struct method method_member_status = {"/strongroom.v1.Cluster/MemberStatus",
+                                            &strongroom__v1__member_status_response__descriptor};
+const struct method method_member_list = {"/etcdserverpb.Cluster/MemberList",
+                                          &etcdserverpb__member_list_response__descriptor};
+const struct method method_status = {"/etcdserverpb.Maintenance/Status",
+                                     &etcdserverpb__status_response__descriptor};
+
+static void ask(struct call *call, const struct method *method, call_step *then)
+{
+    struct endpoint *endpoint = call->task;
+    endpoint->probe = call;
+    call_send_packed(call, method, CALL_PROBE | CALL_LONG, (struct strongroom_bytes){0}, then);
+    if (call->state == CALL_QUEUED) {
+        connection_send(endpoint, call);
+    }
+}
+
+/* The endpoint of @call, if its node has answered or refused. Otherwise NULL. */
+static struct endpoint *answering(struct call *call)
+{
+    struct endpoint *endpoint = call->task;
+    endpoint->probe = NULL;
+    if (call_is_ok(call) || call->result.grpc_code != 0) {
+        return endpoint;
+    }
+    if (connection_takes_calls(endpoint)) { /* one that stops gracefully still answers its calls */
+        endpoint_fail(endpoint, call->result.code == STRONGROOM_TIMEOUT ? "it does not answer"
+                                                                        : call->message);
+    }
+    return NULL;
+}
+
+/* False: the endpoint has failed. */
+static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseHeader *header)
+{
+    struct strongroom *client = endpoint->client;
+    char reason[128] = "its answer has no header";
+    if (header != NULL && (client->cluster_id == 0 || client->cluster_id == header->cluster_id)) {
+        client->cluster_id = header->cluster_id;
+        endpoint->node.id = header->member_id;
+        return true;
+    }
+    if (header != NULL) {
+        snprintf(reason, sizeof(reason), "it is of another cluster: %" PRIx64 ", and not %" PRIx64,
+                 header->cluster_id, client->cluster_id);
+    }
+    endpoint_fail(endpoint, reason);
+    return false;
+}
+
+static void take_leader(struct endpoint *endpoint, uint64_t leader, uint64_t term)
+{
+    struct strongroom *client = endpoint->client;
+    struct node *node = &endpoint->node;
+    if (leader != 0 && (term > node->term || node->is_leaderless)) {
+        node->shunned_until_ms = 0;
+        node->waiting_since_ms = 0;
+        routing_news(client);
+    }
+    node->term = term;
+    node->is_leader = leader == node->id;
+    node->is_leaderless = leader == 0;
+    if (leader != 0 && term > client->term) { /* an etcd that is cut off counts terms on its own */
+        client->term = term;
+    }
+}
+
+static void end_probe(struct endpoint *endpoint)
+{
+    if (!endpoint->node.is_probed) {
+        routing_news(endpoint->client);
+    }
+    endpoint->node.is_probed = true;
+    endpoint->failures = 0;
+}
+
+/* ---- Members ---- */
+
+/* The list of a node without a leader may be old: it only adds. */
+static void begin_members(const struct endpoint *teller)
+{
+    const struct strongroom *client = teller->client;
+    for (size_t i = 0; i < client->endpoint_count && routing_is_healthy(teller); i++) {
+        client->endpoints[i]->is_unlisted = !client->endpoints[i]->is_given;
+    }
+}
+
+static void take_member(struct strongroom *client, uint64_t id, char *const *urls, size_t count)
+{
+    bool is_reached = client->only_endpoints;
+    for (size_t i = 0; i < client->endpoint_count; i++) {
+        is_reached |= client->endpoints[i]->is_given && client->endpoints[i]->node.id == id;
+    }
+    for (size_t i = 0; i < count && !is_reached; i++) {
+        struct address address;
+        bool is_fit = address_parse(urls[i], strlen(urls[i]), &address) &&
+                      address.is_plain == client->is_plain;
+        struct endpoint *endpoint = is_fit ? endpoint_add(client, &address) : NULL;
+        if (endpoint != NULL) {
+            endpoint->is_unlisted = false;
+        }
+    }
+}
+
+static void on_member_list(struct call *call)
+{
+    struct endpoint *endpoint = answering(call);
+    const Etcdserverpb__MemberListResponse *list = call_is_ok(call) ? call->response : NULL;
+    if (endpoint == NULL || (list != NULL && !take_header(endpoint, list->header))) {
+        return;
+    }
+    end_probe(endpoint);
+    if (list != NULL) {
+        begin_members(endpoint);
+        for (size_t i = 0; i < list->n_members; i++) {
+            const Etcdserverpb__Member *member = list->members[i];
+            take_member(call->client, member->id, member->clienturls, member->n_clienturls);
+        }
+    }
+}
+
+static void list_members_if_due(struct call *call, struct endpoint *endpoint)
+{
+    struct node *node = &endpoint->node;
+    if (!call_is_ok(call)) { /* what it has told before will not be brought up to date */
+        node->term = 0;
+        node->is_leaderless = false;
+    }
+    if (!node->is_probed || node->probed_ms - node->listed_ms >= EVERY_IDLE_MS) {
+        node->listed_ms = node->probed_ms;
+        ask(call, &method_member_list, on_member_list);
+    }
+}
+
+/* ---- Status ---- */
+
+static void on_status(struct call *call)
+{
+    struct endpoint *endpoint = answering(call);
+    const Etcdserverpb__StatusResponse *status = call_is_ok(call) ? call->response : NULL;
+    if (endpoint == NULL || (status != NULL && !take_header(endpoint, status->header))) {
+        return;
+    }
+    if (status != NULL) {
+        endpoint->node.is_learner = status->islearner;
+        take_leader(endpoint, status->leader, status->raftterm);
+    }
+    list_members_if_due(call, endpoint);
+}
+
+static void take_member_status(struct endpoint *endpoint,
+                               const Strongroom__V1__MemberStatusResponse *status)
+{
+    struct strongroom *client = endpoint->client;
+    if (!take_header(endpoint, status->header)) {
+        return;
+    }
+    take_leader(endpoint, status->leader, status->header->raft_term);
+    end_probe(endpoint);
+    if (status->feature_level > client->feature_level) {
+        client->feature_level = status->feature_level;
+    }
+    begin_members(endpoint);
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Strongroom__V1__Member *member = status->members[i];
+        if (member->id == endpoint->node.id) {
+            endpoint->node.is_in_zone =
+                client->zone[0] != 0 && strcmp(member->zone, client->zone) == 0;
+            endpoint->node.is_learner = member->role != STRONGROOM__V1__ROLE__VOTER;
+        }
+        take_member(client, member->id, member->client_urls, member->n_client_urls);
+    }
+}
+
+static void on_member_status(struct call *call)
+{
+    struct endpoint *endpoint = answering(call);
+    if (endpoint == NULL) {
+        return;
+    }
+    if (call_is_ok(call)) {
+        take_member_status(endpoint, call->response);
+    } else if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
+        endpoint->node.is_etcd = true;
+        ask(call, &method_status, on_status);
+    } else if (endpoint->node.is_probed || sr_api_error_of_text(call->message) != SR_API_NONE) {
+        list_members_if_due(call, endpoint);
+    } else { /* a proxy may speak for an etcd, which must not be trusted with request ids */
+        endpoint_fail(endpoint, call->message);
+    }
+}
+
+static uint64_t period_ms(const struct endpoint *endpoint)
+{
+    const struct strongroom *client = endpoint->client;
+    if (!endpoint->node.is_probed) {
+        return 0;
+    }
+    if (client->now_ms < client->alert_until_ms) {
+        return client->now_ms - client->alert_since_ms < LONG_ALERT_MS ? EVERY_ALERT_MS
+                                                                       : EVERY_BUSY_MS;
+    }
+    bool is_idle = sr_list_is_empty(&endpoint->connection.calls) && routing_is_healthy(endpoint) &&
+                   client->now_ms >= endpoint->node.shunned_until_ms;
+    return is_idle ? EVERY_IDLE_MS : EVERY_BUSY_MS;
+}
+
+void probe_tick(struct endpoint *endpoint)
+{
+    struct strongroom *client = endpoint->client;
+    if (endpoint->probe != NULL ||
+        client->now_ms - endpoint->node.probed_ms < period_ms(endpoint) ||
+        !connection_takes_calls(endpoint)) {
+        return;
+    }
+    struct call *call = call_new(client, endpoint);
+    if (call == NULL) {
+        return;
+    }
+    call->deadline_ms = client->now_ms + client->silence_ms + DEAD_MS;
+    endpoint->node.probed_ms = client->now_ms;
+    connection_ping(endpoint);
+    if (endpoint->node.is_etcd) {
+        ask(call, &method_status, on_status);
+    } else {
+        ask(call, &method_member_status, on_member_status);
+    }
+}

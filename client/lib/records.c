@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Updates, counters and journals: read a key, and write if it has not changed since.
+ *
+ * A repeat cannot send the same transaction again, since the key may have changed. It sends one
+ * that never succeeds, under the old request id. If the first one took effect, its answer comes
+ * back. Otherwise the id is used up, the first one never can, and we begin anew.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/lib/kv.h"
+
+#define PAUSE_FIRST_MS 4
+#define PAUSE_MOST_MS  64
+#define NUMBER_BYTES   24
+#define FIRST_ENTRY    "00000000000000000001"
+
+struct change {
+    struct key_range keys; /* the one that is read */
+    /* Send the write for @current, whose version is 0 if there is none; or finish the call. */
+    void (*write)(struct call *call, const struct strongroom_record *current);
+    unsigned conflicts;
+    int64_t refused_at; /* the mod_revision for which the last write was made; -1: none was */
+    strongroom_modify *modify; /* NULL: the key holds a number */
+    void *arg;
+    int64_t amount;
+    struct strongroom_bytes entry_key; /* of a journal */
+    struct strongroom_bytes entry;
+};
+
+/* False: the call has failed. */
+static bool read_number(struct call *call, const struct strongroom_record *record, int64_t *ret)
+{
+    char text[NUMBER_BYTES] = {0};
+    char *end = NULL;
+    memcpy(text, record->value.data, record->value.size < sizeof(text) ? record->value.size : 0);
+    errno = 0;
+    *ret = strtoll(text, &end, 10);
+    if (record->version != 0 &&
+        (errno != 0 || end == text || (size_t)(end - text) != record->value.size)) {
+        call_fail(call, STRONGROOM_INVALID, "the value is not a decimal number of 64 bits");
+    }
+    return call_is_ok(call);
+}
+
+static void on_read(struct call *call)
+{
+    struct change *change = call->task;
+    if (!kv_take(call)) {
+        return;
+    }
+    struct strongroom_record current =
+        call->result.record_count > 0 ? call->result.records[0] : kv_record(NULL);
+    if (change->entry_key.size > 0 && current.mod_revision == change->refused_at) {
+        call_fail(call, STRONGROOM_INVALID,
+                  "the next entry exists: the key that counts them was changed");
+        return;
+    }
+    change->refused_at = current.mod_revision;
+    change->write(call, &current);
+}
+
+static void read_current(struct call *call)
+{
+    struct operation get;
+    if (call_is_ok(call)) { /* the nearer to the write, the fewer conflicts */
+        kv_send(call, operation_get(&get, ((struct change *)call->task)->keys, NULL),
+                CALL_READ | CALL_TO_LEADER, on_read);
+    }
+}
+
+static void on_written(struct call *call)
+{
+    struct change *change = call->task;
+    struct strongroom_result *result = &call->result;
+    if (!kv_take(call)) {
+        return;
+    }
+    if (!result->succeeded && change->conflicts++ == 0) {
+        read_current(call);
+    } else if (!result->succeeded) {
+        call_park(call, NULL,
+                  call->client->now_ms + client_backoff_ms(call->client, change->conflicts - 2,
+                                                           PAUSE_FIRST_MS, PAUSE_MOST_MS),
+                  read_current);
+    } else if (change->modify == NULL &&
+               (result->response_count < 2 || result->responses[1].record_count != 1)) {
+        call_fail(call, STRONGROOM_PROTOCOL, "the answer does not fit the transaction");
+    } else if (change->modify == NULL) {
+        (void)read_number(call, result->responses[1].records, &result->number);
+    }
+}
+
+/* A number is read back, so that the answer which the cluster remembers has it. */
+static void write_if_unchanged(struct call *call, const struct strongroom_record *current,
+                               struct strongroom_bytes value)
+{
+    const struct change *change = call->task;
+    bool has_entry = change->entry_key.size > 0;
+    struct operation parts[4];
+    Etcdserverpb__Compare compares[2];
+    Etcdserverpb__Compare *conditions[] = {
+        condition_make(&compares[0], STRONGROOM_MOD_REVISION_OF, change->keys.key, STRONGROOM_EQUAL,
+                       current->mod_revision),
+        condition_make(&compares[1], STRONGROOM_VERSION_OF, binary_of(change->entry_key),
+                       STRONGROOM_EQUAL, 0),
+    };
+    Etcdserverpb__RequestOp *ops[] = {
+        operation_put(&parts[0], change->keys.key, binary_of(value),
+                      &(struct strongroom_options){.lease = current->lease}),
+        operation_get(&parts[1], change->keys, NULL),
+        operation_put(&parts[2], binary_of(change->entry_key), binary_of(change->entry), NULL),
+    };
+    size_t op_count = has_entry ? 3 : change->modify == NULL ? 2 : 1;
+    kv_send(call, operation_if(&parts[3], conditions, has_entry ? 2 : 1, ops, op_count), CALL_WRITE,
+            on_written);
+}
+
+static void write_modified(struct call *call, const struct strongroom_record *current)
+{
+    const struct change *change = call->task;
+    struct strongroom_bytes value = {"", 0};
+    client_unlock(call->client);
+    bool is_changed = change->modify(change->arg, current->version != 0 ? current : NULL, &value);
+    client_lock(call->client);
+    if (is_changed) {
+        write_if_unchanged(call, current, value);
+    }
+}
+
+static void write_sum(struct call *call, const struct strongroom_record *current)
+{
+    const struct change *change = call->task;
+    char text[NUMBER_BYTES];
+    int64_t number = 0;
+    if (!read_number(call, current, &number)) {
+        return;
+    }
+    if (__builtin_add_overflow(number, change->amount, &number)) {
+        call_fail(call, STRONGROOM_INVALID, "amount: the sum does not fit into 64 bits");
+        return;
+    }
+    if (change->entry_key.size > 0) {
+        char *digits = (char *)binary_of(change->entry_key).data + change->keys.key.len + 1;
+        snprintf(digits, sizeof(FIRST_ENTRY), "%020" PRId64, number);
+    }
+    snprintf(text, sizeof(text), "%" PRId64, number);
+    write_if_unchanged(call, current, strongroom_text(text));
+}
+
+static void begin_change(struct call *call, struct strongroom_bytes key, struct change wanted)
+{
+    struct change *change =
+        call_is_ok(call) ? call_alloc(call, &call->scratch, sizeof(*change)) : NULL;
+    if (change == NULL ||
+        !kv_keys(call, &call->scratch, key, &(struct strongroom_options){0}, &wanted.keys)) {
+        return;
+    }
+    *change = wanted;
+    change->refused_at = -1;
+    call->task = change;
+    if (call->is_repeat) {
+        write_if_unchanged(call, &(struct strongroom_record){.mod_revision = -1},
+                           strongroom_text(""));
+    } else {
+        read_current(call);
+    }
+}
+
+enum strongroom_code strongroom_update(struct strongroom *client, struct strongroom_bytes key,
+                                       strongroom_modify *modify, void *arg,
+                                       const struct strongroom_options *options,
+                                       const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL && modify == NULL) {
+        call_fail(call, STRONGROOM_INVALID, "modify: it is NULL");
+    } else if (call != NULL) {
+        begin_change(call, key,
+                     (struct change){.write = write_modified, .modify = modify, .arg = arg});
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_counter_add(struct strongroom *client, struct strongroom_bytes key,
+                                            int64_t amount,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        begin_change(call, key, (struct change){.write = write_sum, .amount = amount});
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_journal_append(struct strongroom *client,
+                                               struct strongroom_bytes name,
+                                               struct strongroom_bytes entry,
+                                               const struct strongroom_options *options,
+                                               const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        struct change append = {.write = write_sum, .amount = 1};
+        append.entry_key = kv_key_below(call, name, FIRST_ENTRY);
+        append.entry =
+            (struct strongroom_bytes){call_copy(call, &call->scratch, entry), entry.size};
+        begin_change(call, name, append);
+    }
+    return call_run(client, call, ret);
+}

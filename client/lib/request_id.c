@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The date of an id is read once. From then on its age goes by a clock that does not jump.
+ */
+#include "client/lib/request_id.h"
+
+#include "base/clock.h"
+#include "proto/level.h"
+
+/* The cluster promises ten minutes. The rest is for the way there, and for clocks that differ. */
+#define REMEMBERED_MS  (9 * 60 * 1000)
+#define CLOCK_AHEAD_MS (60 * 1000)
+/* Below SR_FEATURE_LEVEL_TRUST it keeps the last 65,536 ids, which may be those of a second. */
+#define COUNTED_MS 1000
+
+void request_id_make(struct call *call)
+{
+    struct strongroom *client = call->client;
+    uint8_t *bytes = call->result.request_id.bytes;
+    sr_put_u64(bytes, sr_clock_wall_ms() << 16 | (uint16_t)client->next_id[1]);
+    sr_put_u64(bytes + 8, client->next_id[0]++);
+    call->id_born_ms = (int64_t)client->now_ms;
+}
+
+void request_id_adopt(struct call *call, const struct strongroom_request_id *id)
+{
+    int64_t age_ms = (int64_t)sr_clock_wall_ms() - (int64_t)(sr_get_u64(id->bytes) >> 16);
+    call->result.request_id = *id;
+    call->id_born_ms =
+        (int64_t)call->client->now_ms - (age_ms < -CLOCK_AHEAD_MS ? REMEMBERED_MS : age_ms);
+    call->is_repeat = true;
+}
+
+void request_id_forget(struct call *call)
+{
+    call->result.request_id = (struct strongroom_request_id){{0}};
+}
+
+bool request_id_is_remembered(const struct call *call)
+{
+    const struct strongroom *client = call->client;
+    bool counts = client->feature_level != 0 && client->feature_level < SR_FEATURE_LEVEL_TRUST;
+    return sr_get_u64(call->result.request_id.bytes) != 0 &&
+           (int64_t)client->now_ms - call->id_born_ms < (counts ? COUNTED_MS : REMEMBERED_MS);
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Request ids: the date in milliseconds (48 bits), then 80 bits that begin at random and count on.
+ * A cluster cannot tell an id that it has forgotten from a new one. So the client must know how old
+ * an id is, also one that another process has made.
+ */
+#ifndef SR_CLIENT_LIB_REQUEST_ID_H
+#define SR_CLIENT_LIB_REQUEST_ID_H
+
+#include "client/lib/client.h"
+
+/* Give @call a new id. */
+void request_id_make(struct call *call);
+/* Let its next write have @id, which was sent before. */
+void request_id_adopt(struct call *call, const struct strongroom_request_id *id);
+/* Its id is of no use: make it all zero. */
+void request_id_forget(struct call *call);
+/* Whether it has an id that the cluster still knows, if it ever did. */
+bool request_id_is_remembered(const struct call *call);
+
+#endif

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A result is the first member of its call. Where no call could be made, it is a constant.
+ */
+#include "client/lib/result.h"
+
+#include <string.h>
+
+#include "client/lib/request_id.h"
+
+#define COUNT_OF(array)    (sizeof(array) / sizeof((array)[0]))
+#define CODE(name, advice) [STRONGROOM_##name] = {#name, advice}
+
+static const struct {
+    const char *name;
+    const char *advice;
+} codes[] = {
+    CODE(OK, ""),
+    CODE(OUTCOME_UNKNOWN, "read the record to find out whether the write took effect"),
+    CODE(ANSWER_LOST, "do not repeat the write; read what you need of its answer"),
+    CODE(END, "close the stream"),
+    CODE(NOT_FOUND, "check the name; it may have been deleted, or have expired"),
+    CODE(TIMEOUT, "nothing has changed: try again, or allow more time"),
+    CODE(UNAVAILABLE, "nothing has changed: check endpoints and certificates, or try again later"),
+    CODE(INVALID, "correct what the message names"),
+    CODE(UNAUTHENTICATED, "check user and password, and whether the user is locked out"),
+    CODE(DENIED, "ask an administrator for a role that permits this"),
+    CODE(COMPACTED, "read the keys as they are now, and go on from that revision"),
+    CODE(EXPIRED, "stop the work that it guarded, and get a new one"),
+    CODE(REFUSED, "nothing has changed: remove the reason, and try again"),
+    CODE(LIMIT, "have less under way at a time, or raise the bound"),
+    CODE(NO_MEMORY, "free some memory or descriptors, and try again"),
+    CODE(CANCELLED, "open it again if you still need it"),
+    CODE(PROTOCOL, "check that the endpoint is the client port of a node"),
+};
+
+#define CONSTANT(name, what, next)                                                                 \
+    {                                                                                              \
+        .code = STRONGROOM_##name, .message = (what), .endpoint = "", .advice = (next)             \
+    }
+
+static const struct strongroom_result constants[] = {
+    CONSTANT(INVALID, "the client, stream or cache is NULL", "check how opening it ended"),
+    CONSTANT(LIMIT, "too many calls are under way", "wait for some of them, or raise calls_max"),
+    CONSTANT(NO_MEMORY, "out of memory", "free some memory, and try again"),
+    CONSTANT(CANCELLED, "the client was shut down", "open a new client"),
+};
+
+void result_explain(struct call *call)
+{
+    struct strongroom_result *result = &call->result;
+    for (char *at = call->message; *at != 0; at++) { /* it may be a stranger's, and go to a log */
+        if ((uint8_t)*at < ' ' || *at == 0x7f) {
+            *at = ' ';
+        }
+    }
+    result->message = call_is_ok(call) ? "" : call->message;
+    result->endpoint = call->url;
+    result->advice = result->advice != NULL ? result->advice : codes[result->code].advice;
+    if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_remembered(call)) {
+        result->advice =
+            "repeat the call with its request id within nine minutes: it takes effect once";
+    } else if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
+        request_id_forget(call);
+    }
+}
+
+enum strongroom_code result_without_call(enum strongroom_code code,
+                                         const struct strongroom_result **ret)
+{
+    size_t i = 0;
+    while (constants[i].code != code) {
+        i++;
+        sr_check(i < COUNT_OF(constants));
+    }
+    if (ret != NULL) {
+        *ret = &constants[i];
+    }
+    return code;
+}
+
+void strongroom_result_free(const struct strongroom_result *result)
+{
+    if (result == NULL || (uintptr_t)result - (uintptr_t)constants < sizeof(constants)) {
+        return;
+    }
+    struct call *call = (struct call *)(uintptr_t)result;
+    struct strongroom *client = call->client;
+    client_lock(client);
+    call_drop(call);
+    client_unlock(client);
+}
+
+const char *strongroom_code_name(enum strongroom_code code)
+{
+    return (size_t)code < COUNT_OF(codes) ? codes[code].name : "UNKNOWN_CODE";
+}
+
+struct strongroom_bytes strongroom_text(const char *text)
+{
+    return (struct strongroom_bytes){text, text == NULL ? 0 : strlen(text)};
+}

@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The table of errors in docs/api.md, as code. It asks two things of a refusal: did this attempt
+ * certainly have no effect, and may another one fare better?
+ *
+ * A refusal of the second attempt says nothing about the first, unless the state machine gave it:
+ * only that looks at request ids. So most refusals leave an unknown outcome unknown.
+ */
+#include "client/lib/retry.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/request_id.h"
+#include "client/lib/routing.h"
+#include "proto/api_error.h"
+
+#define PAUSE_FIRST_MS 10
+#define PAUSE_MOST_MS  500
+
+enum verdict {
+    NO_EFFECT = 1 << 0,
+    AGAIN = 1 << 1,
+    ELSEWHERE = 1 << 2,
+    SETTLED = 1 << 3, /* each attempt has got, or would get, this answer */
+};
+
+bool retry_is_safe(const struct call *call)
+{
+    return call_has(call, CALL_REPEATABLE) || request_id_is_remembered(call);
+}
+
+static bool is_tried_once(const struct call *call)
+{
+    return call_has(call, CALL_PROBE) ||
+           (call_has(call, CALL_RAW) && (call->flags & STRONGROOM_FAIL_FAST) != 0);
+}
+
+static void try_again(struct call *call)
+{
+    struct strongroom *client = call->client;
+    bool is_etcd = call->attempt.is_to_etcd;
+    call_withdraw(call);
+    routing_alert(client);
+    if (call_has(call, CALL_STREAM) &&
+        call->attempt.has_data) { /* its owner knows where to go on */
+        call->is_broken = true;
+        call_fail(call, STRONGROOM_UNAVAILABLE, "%s", call->message);
+    } else if (call->maybe_done && is_etcd && call_has(call, CALL_HAS_ID)) {
+        call_fail(call, STRONGROOM_UNAVAILABLE, "%s; an etcd knows no request ids", call->message);
+    } else if (call->maybe_done && !retry_is_safe(call)) {
+        call_fail(call, STRONGROOM_UNAVAILABLE, "%s", call->message);
+    } else {
+        routing_delay(call, call->tries == 0 ? 0
+                                             : client_backoff_ms(client, call->tries - 1,
+                                                                 PAUSE_FIRST_MS, PAUSE_MOST_MS));
+        call->tries++;
+    }
+}
+
+void retry_broken(struct call *call, const char *reason)
+{
+    snprintf(call->message, sizeof(call->message), "%s", reason);
+    if (is_tried_once(call)) {
+        call_fail(call, STRONGROOM_UNAVAILABLE, "%s", reason);
+    } else {
+        try_again(call);
+    }
+}
+
+static unsigned verdict_of_code(const struct call *call)
+{
+    switch (call->attempt.grpc_code) {
+    case SR_GRPC_UNAVAILABLE:
+    case SR_GRPC_DEADLINE_EXCEEDED:
+    case SR_GRPC_CANCELLED:
+        return AGAIN | ELSEWHERE;
+    case SR_GRPC_NOT_FOUND:
+    case SR_GRPC_OUT_OF_RANGE:
+        return NO_EFFECT | (call_has(call, CALL_HAS_ID) ? SETTLED : 0);
+    case SR_GRPC_INVALID_ARGUMENT:
+    case SR_GRPC_PERMISSION_DENIED:
+    case SR_GRPC_RESOURCE_EXHAUSTED:
+    case SR_GRPC_FAILED_PRECONDITION:
+    case SR_GRPC_ABORTED:
+    case SR_GRPC_UNIMPLEMENTED:
+    case SR_GRPC_DATA_LOSS:
+    case SR_GRPC_UNAUTHENTICATED:
+        return NO_EFFECT;
+    default: /* an etcd passes these on without a code */
+        return strncmp(call->message, "raft", 4) == 0 || strncmp(call->message, "context ", 8) == 0
+                   ? AGAIN
+                   : 0;
+    }
+}
+
+static unsigned verdict_of(const struct call *call, enum sr_api_error error)
+{
+    bool is_etcd = call->attempt.is_to_etcd;
+    switch (error) {
+    case SR_API_NO_LEADER:
+    case SR_API_TOO_MANY_REQUESTS:
+    case SR_API_CLUSTER_UNKNOWN:
+    case SR_API_OFFSITE_UNKNOWN:
+    case SR_API_MEMBER_LEAVING:
+    case SR_API_LEASES_LEVEL:
+    case SR_API_AUTH_REVISION_OLD:
+        return NO_EFFECT | AGAIN;
+    case SR_API_NOT_FOR_LEARNER:
+    case SR_API_UNHEALTHY:
+    case SR_API_QUARANTINED:
+    case SR_API_STORE_FAILED:
+        return NO_EFFECT | AGAIN | ELSEWHERE;
+    case SR_API_LEADER_CHANGED:
+        return AGAIN | (is_etcd ? 0 : NO_EFFECT);
+    case SR_API_STOPPED:
+        return AGAIN | ELSEWHERE | (is_etcd ? 0 : NO_EFFECT);
+    case SR_API_NO_SPACE: /* an etcd may apply the write that fills it; here it may be one node's */
+        return is_etcd ? 0 : NO_EFFECT | (call->tries < 2 ? AGAIN | ELSEWHERE : 0);
+    case SR_API_NOT_ENOUGH_STARTED:
+        return NO_EFFECT;
+    case SR_API_ANSWER_FORGOTTEN:
+    case SR_API_KEY_NOT_PROVIDED:
+    case SR_API_KEY_TOO_LONG:
+    case SR_API_TOO_MANY_OPS:
+    case SR_API_DUPLICATE_KEY:
+        return SETTLED;
+    default:
+        return verdict_of_code(call);
+    }
+}
+
+static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
+{
+    if (error == SR_API_AUTHENTICATION_FAILED || error == SR_API_USER_EMPTY) {
+        return STRONGROOM_UNAUTHENTICATED;
+    }
+    switch (grpc_code) {
+    case SR_GRPC_INVALID_ARGUMENT:
+    case SR_GRPC_OUT_OF_RANGE:
+        return error == SR_API_COMPACTED ? STRONGROOM_COMPACTED : STRONGROOM_INVALID;
+    case SR_GRPC_NOT_FOUND:
+        return STRONGROOM_NOT_FOUND;
+    case SR_GRPC_PERMISSION_DENIED:
+        return STRONGROOM_DENIED;
+    case SR_GRPC_UNAUTHENTICATED:
+        return STRONGROOM_UNAUTHENTICATED;
+    case SR_GRPC_UNAVAILABLE:
+        return STRONGROOM_UNAVAILABLE;
+    default:
+        return error == SR_API_ANSWER_FORGOTTEN ? STRONGROOM_ANSWER_LOST : STRONGROOM_REFUSED;
+    }
+}
+
+void retry_refused(struct call *call)
+{
+    struct endpoint *endpoint = call->attempt.endpoint;
+    enum sr_api_error error = sr_api_error_of_text(call->message);
+    unsigned verdict = verdict_of(call, error);
+    if ((verdict & (NO_EFFECT | SETTLED)) != 0) {
+        call->attempt.sent_bytes = 0;
+    }
+    call->maybe_done &= (verdict & SETTLED) == 0;
+    endpoint->node.is_leaderless |= error == SR_API_NO_LEADER;
+    if ((verdict & ELSEWHERE) != 0) {
+        routing_shun(endpoint);
+    }
+    if (login_may_help(call, error) || ((verdict & AGAIN) != 0 && !is_tried_once(call))) {
+        try_again(call);
+    } else {
+        call->result.grpc_code = call->attempt.grpc_code;
+        call_fail(call, code_of(call->attempt.grpc_code, error), "%s", call->message);
+    }
+}

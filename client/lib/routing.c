@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A node can fail without closing its connection. We tell three ways apart:
+ *
+ *   silent     it answers no PING: its process, its machine or the network hangs
+ *   cut off    it answers, but has no leader, or one of an old term
+ *   stalled    it says that all is well, but answers no call: its disk hangs
+ *
+ * Leaving a node is cheap, as the connection stays and a request id makes a second attempt
+ * harmless. So we leave early, and do not mind being wrong.
+ */
+#include "client/lib/routing.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/loop.h"
+#include "client/lib/probe.h"
+#include "client/lib/request_id.h"
+#include "client/lib/retry.h"
+
+#define SLOW_MS  100 /* a node that has answered no call for this long is probed */
+#define ALERT_MS 600
+#define SHUN_MS  2000
+/* A stream stays through the moment in which its node has not heard of a new leader yet. */
+#define STREAM_PATIENCE_MS 150
+
+static bool has_lasted(const struct endpoint *endpoint, uint64_t since_ms, uint64_t ms)
+{
+    return since_ms != 0 &&
+           endpoint->client->now_ms - since_ms >= ms + 2 * endpoint->node.round_trip_ms;
+}
+
+static bool is_silent(const struct endpoint *endpoint)
+{
+    return endpoint->probe != NULL &&
+           has_lasted(endpoint, endpoint->node.quiet_since_ms, endpoint->client->silence_ms);
+}
+
+static bool is_cut_off(const struct endpoint *endpoint)
+{
+    const struct node *node = &endpoint->node;
+    return node->is_leaderless || (node->term != 0 && node->term < endpoint->client->term);
+}
+
+static bool is_usable(const struct endpoint *endpoint)
+{
+    return endpoint->node.is_probed && !is_silent(endpoint) && connection_takes_calls(endpoint);
+}
+
+static bool is_shunned(const struct endpoint *endpoint)
+{
+    return endpoint->client->now_ms < endpoint->node.shunned_until_ms;
+}
+
+bool routing_is_healthy(const struct endpoint *endpoint)
+{
+    return is_usable(endpoint) && !is_cut_off(endpoint);
+}
+
+/* The greater, the better. Each reason outweighs all that come after it. */
+static unsigned rank(const struct endpoint *endpoint, const struct call *call)
+{
+    const struct node *node = &endpoint->node;
+    const bool reasons[] = {
+        !is_cut_off(endpoint),
+        !node->is_learner,
+        !is_shunned(endpoint),
+        !endpoint->is_unlisted,
+        node->is_leader && call_has(call, CALL_TO_LEADER),
+        node->is_in_zone,
+        /* A follower would have to ask the leader. Streams and stale reads spread. */
+        node->is_leader && call_has(call, CALL_NEEDS_LEADER) && !call_has(call, CALL_STREAM),
+    };
+    unsigned sum = 0;
+    for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
+        sum = sum << 1 | reasons[i];
+    }
+    return sum << 8 | endpoint->lot;
+}
+
+static struct endpoint *choose(const struct call *call)
+{
+    struct endpoint *best = NULL;
+    for (size_t i = 0; i < call->client->endpoint_count; i++) {
+        struct endpoint *endpoint = call->client->endpoints[i];
+        if (is_usable(endpoint) && (best == NULL || rank(endpoint, call) > rank(best, call))) {
+            best = endpoint;
+        }
+    }
+    return best;
+}
+
+static const char *trouble_of(const struct endpoint *endpoint)
+{
+    return endpoint->failures > 0                             ? endpoint->failure
+           : endpoint->state == ENDPOINT_LOOKING_UP           ? "the name is not resolved yet"
+           : !endpoint->node.is_probed || is_silent(endpoint) ? "it does not answer"
+           : !connection_takes_calls(endpoint)                ? "it is stopping"
+           : is_cut_off(endpoint)                             ? "it has no leader"
+           : !connection_has_room(endpoint)                   ? "it takes no more calls at a time"
+                                                              : NULL;
+}
+
+void routing_fail(struct call *call, enum strongroom_code code, const char *what)
+{
+    const struct strongroom *client = call->client;
+    char troubles[CALL_MESSAGE_BYTES] = "";
+    size_t used = 0;
+    for (size_t i = 0; i < client->endpoint_count && used < sizeof(troubles); i++) {
+        const char *trouble = trouble_of(client->endpoints[i]);
+        if (trouble != NULL) {
+            used += (size_t)snprintf(troubles + used, sizeof(troubles) - used, "; %s: %s",
+                                     client->endpoints[i]->address.url, trouble);
+        }
+    }
+    call_fail(call, code, "%s%s%s%s%s", what, client->login.is_awaited ? " before the login" : "",
+              call->message[0] != 0 ? "; the last attempt: " : "", call->message, troubles);
+}
+
+/* ---- Sending ---- */
+
+void routing_delay(struct call *call, uint64_t ms)
+{
+    struct strongroom *client = call->client;
+    sr_check(call->state == CALL_QUEUED);
+    call->wake_ms = client->now_ms + ms;
+    sr_list_remove(&call->link);
+    sr_list_append(ms == 0 ? &client->sendable : &client->delayed, &call->link);
+    client->has_work |= ms == 0;
+}
+
+void routing_news(struct strongroom *client)
+{
+    sr_list_each (at, &client->delayed) {
+        routing_delay(call_of(at), 0);
+    }
+}
+
+static bool have_all_failed(const struct strongroom *client)
+{
+    for (size_t i = 0; i < client->endpoint_count; i++) {
+        if (client->endpoints[i]->failures == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void send_to(struct endpoint *endpoint, struct call *call)
+{
+    if (endpoint->node.is_etcd) {
+        request_id_forget(call);
+    } else if (call_has(call, CALL_HAS_ID) && !call->maybe_done) {
+        request_id_make(call);
+    }
+    if (call->maybe_done && !retry_is_safe(call)) {
+        call_fail(call, STRONGROOM_OUTCOME_UNKNOWN, "an etcd knows no request ids");
+    } else {
+        connection_send(endpoint, call);
+    }
+}
+
+void routing_send(struct strongroom *client)
+{
+    login_begin(client);
+    while (!sr_list_is_empty(&client->sendable)) {
+        struct call *call = call_of(client->sendable.next);
+        struct endpoint *endpoint = choose(call);
+        bool lacks_token = client->login.is_awaited && !call_has(call, CALL_LOGIN);
+        if (client->now_ms >= call->deadline_ms) {
+            routing_fail(call, STRONGROOM_TIMEOUT, "the deadline has passed");
+        } else if (call->maybe_done && !retry_is_safe(call)) {
+            call_fail(call, STRONGROOM_OUTCOME_UNKNOWN,
+                      "the cluster may no longer remember the request id");
+        } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
+            routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
+        } else if (lacks_token && client->login.refusal[0] != 0) {
+            call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.refusal);
+        } else if (endpoint == NULL || lacks_token) {
+            routing_delay(call, 1);
+        } else if (connection_has_room(endpoint)) {
+            send_to(endpoint, call);
+        } else {
+            return;
+        }
+    }
+}
+
+/* ---- Leaving ---- */
+
+void routing_alert(struct strongroom *client)
+{
+    if (client->now_ms >= client->alert_until_ms) {
+        client->alert_since_ms = client->now_ms;
+    }
+    client->alert_until_ms = client->now_ms + ALERT_MS;
+    loop_hurry(client);
+}
+
+void routing_shun(struct endpoint *endpoint)
+{
+    endpoint->node.shunned_until_ms = endpoint->client->now_ms + SHUN_MS;
+}
+
+static bool may_move(const struct endpoint *from, const struct call *call)
+{
+    /* Each move doubles its patience, so that a call which simply takes long gets through. */
+    uint64_t patience_ms = call->moves == 0 ? 0 : (uint64_t)from->client->silence_ms << call->moves;
+    if (call_has(call, CALL_PROBE) || !retry_is_safe(call) ||
+        !has_lasted(from, call->attempt.sent_ms, patience_ms)) {
+        return false;
+    }
+    if (call_has(call, CALL_LONG)) {
+        bool is_lost = call_has(call, CALL_RAW) && call->attempt.has_data;
+        return !is_lost && (is_silent(from) ||
+                            (call_has(call, CALL_NEEDS_LEADER) &&
+                             has_lasted(from, from->node.unhealthy_since_ms, STREAM_PATIENCE_MS)));
+    }
+    return is_silent(from) || (!call->attempt.has_data && (is_cut_off(from) || is_shunned(from)));
+}
+
+static void move_calls(struct endpoint *from)
+{
+    const char *trouble = trouble_of(from);
+    sr_list_each (at, &from->connection.calls) {
+        struct call *call = call_of(at);
+        const struct endpoint *to = may_move(from, call) ? choose(call) : NULL;
+        if (to != NULL && to != from && !is_cut_off(to) &&
+            !(is_shunned(to) && routing_is_healthy(from))) {
+            call->moves++;
+            call->tries = 0;
+            retry_broken(call, trouble != NULL ? trouble : "it took too long");
+        }
+    }
+}
+
+static bool owes_answers(struct endpoint *endpoint)
+{
+    sr_list_each (at, &endpoint->connection.calls) {
+        if (!call_has(call_of(at), CALL_LONG)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void look_after(struct endpoint *endpoint)
+{
+    struct strongroom *client = endpoint->client;
+    struct node *node = &endpoint->node;
+    if (has_lasted(endpoint, node->waiting_since_ms, (uint64_t)2 * client->silence_ms)) {
+        routing_shun(endpoint);
+        node->waiting_since_ms = 0;
+    } else if (has_lasted(endpoint, node->waiting_since_ms, SLOW_MS)) {
+        routing_alert(client);
+    } else if (node->waiting_since_ms == 0 && owes_answers(endpoint)) {
+        node->waiting_since_ms = client->now_ms;
+    }
+    if (routing_is_healthy(endpoint) || !node->is_probed) {
+        node->unhealthy_since_ms = 0;
+    } else if (node->unhealthy_since_ms == 0) {
+        node->unhealthy_since_ms = client->now_ms;
+        routing_alert(client);
+    }
+    if (node->unhealthy_since_ms != 0 || is_shunned(endpoint)) {
+        move_calls(endpoint);
+    }
+    probe_tick(endpoint);
+    /* After GOAWAY a stream would keep the connection for ever. */
+    if (!connection_takes_calls(endpoint) && !owes_answers(endpoint) &&
+        has_lasted(endpoint, node->probed_ms, client->timeout_ms)) {
+        endpoint_fail(endpoint, "the node ended the connection");
+    }
+}
+
+void routing_tick(struct strongroom *client)
+{
+    for (size_t i = client->endpoint_count; i-- > 0;) {
+        struct endpoint *endpoint = client->endpoints[i];
+        if (endpoint->is_unlisted && sr_list_is_empty(&endpoint->connection.calls)) {
+            endpoint_remove(client, i);
+        } else if (endpoint->state == ENDPOINT_CONNECTED) {
+            look_after(endpoint);
+        } else {
+            endpoint_tick(endpoint);
+        }
+    }
+    sr_list_each (at, &client->delayed) {
+        if (client->now_ms >= call_of(at)->wake_ms) {
+            routing_delay(call_of(at), 0);
+        }
+    }
+}

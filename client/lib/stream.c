@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What ranges, watches and the user's own streams share, and the public functions for all of them.
+ */
+#include "client/lib/stream.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "client/lib/routing.h"
+
+#define STREAMS_MAX     2048 /* half of what a connection carries */
+#define KEPT_BYTES_MAX  ((size_t)4 << 20)
+#define ARENA_BYTES_MAX ((size_t)1 << 30)
+#define PAUSE_FIRST_MS  10
+#define PAUSE_MOST_MS   200
+
+static void pump(struct strongroom_stream *stream);
+
+void *stream_new(struct call *call, const struct stream_kind *kind)
+{
+    struct strongroom *client = call->client;
+    if (client->stream_count == STREAMS_MAX) {
+        call_fail(call, STRONGROOM_LIMIT, "a client has at most %d streams", STREAMS_MAX);
+        return NULL;
+    }
+    struct strongroom_stream *stream = sr_try_zalloc(kind->size);
+    if (stream == NULL) {
+        call_lacks_memory(call);
+        return NULL;
+    }
+    stream->kind = kind;
+    stream->client = client;
+    stream->flags = call->flags & STRONGROOM_FAIL_FAST;
+    sr_arena_init(&stream->arena, ARENA_BYTES_MAX);
+    sr_list_init(&stream->readers);
+    client->stream_count++;
+    client->references++;
+    return stream;
+}
+
+void stream_restart(struct strongroom_stream *stream)
+{
+    call_drop(stream->feed);
+    stream->feed = NULL;
+    stream->input.size = stream->taken_bytes = stream->owed_bytes = 0;
+}
+
+void stream_end(struct strongroom_stream *stream, enum strongroom_code code, const char *message)
+{
+    stream_restart(stream);
+    stream->end = code;
+    stream->grpc_code = 0;
+    snprintf(stream->message, sizeof(stream->message), "%s", message);
+}
+
+static void cancel_stream(struct strongroom_stream *stream)
+{
+    stream_end(stream, STRONGROOM_CANCELLED, "the stream was cancelled");
+    pump(stream);
+}
+
+void stream_free(struct strongroom_stream *stream)
+{
+    if (stream != NULL) {
+        cancel_stream(stream);
+        stream->client->stream_count--;
+        stream->client->references--;
+        sr_buf_close(&stream->input);
+        sr_arena_close(&stream->arena);
+        sr_free(stream);
+    }
+}
+
+bool stream_is_fed(const struct strongroom_stream *stream)
+{
+    const struct call *feed = stream->feed;
+    return feed != NULL && feed->state == CALL_SENT && feed->attempt.has_data &&
+           routing_is_healthy(feed->attempt.endpoint);
+}
+
+/* ---- The feed ---- */
+
+static struct call *reader_of(const struct strongroom_stream *stream)
+{
+    return sr_list_is_empty(&stream->readers) ? NULL : call_of(stream->readers.next);
+}
+
+static void on_data(struct call *feed, size_t size)
+{
+    struct strongroom_stream *stream = feed->task;
+    stream->owed_bytes += size;
+    stream->flags = 0; /* FAIL_FAST was for the call that opened it */
+    stream->login = feed->attempt.login;
+    memcpy(stream->url, feed->url, sizeof(stream->url));
+    pump(stream);
+}
+
+void stream_on_end(struct call *feed)
+{
+    struct strongroom_stream *stream = feed->task;
+    stream->feed = NULL;
+    memcpy(stream->url, feed->url, sizeof(stream->url));
+    if (feed->result.code == STRONGROOM_NO_MEMORY && !call_has(feed, CALL_RAW)) {
+        if (reader_of(stream) != NULL) { /* the next one asks again */
+            call_lacks_memory(reader_of(stream));
+        }
+        return;
+    }
+    if (!stream->kind->resumes(stream, feed)) {
+        stream->end = call_is_ok(feed) ? STRONGROOM_END : feed->result.code;
+        stream->grpc_code = feed->result.grpc_code;
+        snprintf(stream->message, sizeof(stream->message), "%s",
+                 call_is_ok(feed) ? "the stream has ended" : feed->message);
+    }
+    pump(stream);
+}
+
+static bool begin_feed(struct strongroom_stream *stream)
+{
+    stream_restart(stream);
+    struct call *feed = call_new(stream->client, stream);
+    if (feed == NULL) {
+        return false;
+    }
+    stream->feed = feed;
+    feed->flags = stream->flags;
+    feed->input = &stream->input;
+    feed->on_data = on_data;
+    stream->kind->ask(stream, feed);
+    if (stream->idle_feeds > 1 && feed->state == CALL_QUEUED) {
+        routing_delay(feed, client_backoff_ms(stream->client, stream->idle_feeds - 2,
+                                              PAUSE_FIRST_MS, PAUSE_MOST_MS));
+    }
+    stream->idle_feeds++;
+    return true;
+}
+
+/* ---- The reader ---- */
+
+/* False: no whole message has arrived. */
+static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
+{
+    size_t left = stream->input.size - stream->taken_bytes;
+    if (left < GRPC_PREFIX_BYTES) {
+        return false;
+    }
+    const uint8_t *prefix = stream->input.data + stream->taken_bytes;
+    *ret = (struct sr_bytes){prefix + GRPC_PREFIX_BYTES, sr_get_u32(prefix + 1)};
+    if (prefix[0] != 0 || ret->size > GRPC_MESSAGE_BYTES_MAX) {
+        stream_end(stream, STRONGROOM_PROTOCOL, "a message is compressed, or larger than 256 MiB");
+        return false;
+    }
+    return ret->size <= left - GRPC_PREFIX_BYTES;
+}
+
+/* All whole messages are taken: let the server send more. */
+static void make_room(struct strongroom_stream *stream)
+{
+    if (stream->taken_bytes > 0) {
+        sr_buf_consume(&stream->input, stream->taken_bytes);
+        stream->taken_bytes = 0;
+    }
+    if (stream->input.size == 0 && stream->input.capacity > KEPT_BYTES_MAX) {
+        sr_buf_close(&stream->input);
+    }
+    if (stream->owed_bytes > 0 && stream->feed != NULL && stream->feed->state == CALL_SENT) {
+        connection_consume(stream->feed, stream->owed_bytes);
+        stream->owed_bytes = 0;
+    }
+}
+
+static void pump(struct strongroom_stream *stream)
+{
+    struct sr_bytes packed;
+    struct call *reader = reader_of(stream);
+    if (reader != NULL) {
+        memcpy(reader->url, stream->url, sizeof(reader->url));
+    }
+    for (; peek(stream, &packed); reader = reader_of(stream)) {
+        if (reader == NULL || !stream->kind->take(stream, reader, packed)) {
+            return;
+        }
+        if (stream->input.size > 0) { /* or else the kind has dropped all of it */
+            stream->taken_bytes += GRPC_PREFIX_BYTES + packed.size;
+        }
+    }
+    make_room(stream);
+    if (stream->end == STRONGROOM_END && stream->input.size > 0) {
+        stream_end(stream, STRONGROOM_PROTOCOL, "the stream ends within a message");
+    }
+    if (stream->end == STRONGROOM_OK) {
+        if (stream->feed == NULL && !begin_feed(stream) && reader != NULL) {
+            call_lacks_memory(reader);
+        }
+    } else if (reader != NULL) {
+        reader->result.grpc_code = stream->grpc_code;
+        reader->result.revision = stream->end_revision;
+        call_fail(reader, stream->end, "%s", stream->message);
+    }
+}
+
+void stream_read(struct strongroom_stream *stream, struct call *call, call_step *then)
+{
+    if (reader_of(stream) != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "stream: another call waits for it");
+        return;
+    }
+    call_park(call, &stream->readers, CALL_NEVER, then);
+    pump(stream);
+}
+
+/* ---- The calls ---- */
+
+static enum strongroom_code open_stream(struct strongroom *client, stream_maker *make,
+                                        struct strongroom_bytes key,
+                                        struct strongroom_stream **ret_stream,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    *ret_stream = call == NULL ? NULL : make(call, key, options);
+    if (*ret_stream != NULL) {
+        call->is_opening = true;
+        stream_read(*ret_stream, call, NULL);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_range(struct strongroom *client, struct strongroom_bytes key,
+                                      struct strongroom_stream **ret_stream,
+                                      const struct strongroom_options *options,
+                                      const struct strongroom_result **ret)
+{
+    return open_stream(client, range_new, key, ret_stream, options, ret);
+}
+
+enum strongroom_code strongroom_watch(struct strongroom *client, struct strongroom_bytes key,
+                                      struct strongroom_stream **ret_stream,
+                                      const struct strongroom_options *options,
+                                      const struct strongroom_result **ret)
+{
+    return open_stream(client, watch_new, key, ret_stream, options, ret);
+}
+
+enum strongroom_code strongroom_next(struct strongroom_stream *stream,
+                                     const struct strongroom_options *options,
+                                     const struct strongroom_result **ret)
+{
+    struct strongroom *client = stream == NULL ? NULL : stream->client;
+    struct call *call = call_begin(client, &options);
+    if (stream != NULL && call != NULL) {
+        stream_read(stream, call, NULL);
+    }
+    return call_run(client, call, ret);
+}
+
+static void with_mutex(struct strongroom_stream *stream, void (*act)(struct strongroom_stream *))
+{
+    if (stream != NULL) {
+        struct strongroom *client = stream->client;
+        client_lock(client);
+        act(stream);
+        client_unlock(client);
+    }
+}
+
+void strongroom_stream_cancel(struct strongroom_stream *stream)
+{
+    with_mutex(stream, cancel_stream);
+}
+
+void strongroom_stream_close(struct strongroom_stream *stream)
+{
+    with_mutex(stream, stream_free);
+}

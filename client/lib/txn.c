@@ -1,0 +1,174 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The builder of transactions. It remembers its first mistake, and from then on does nothing.
+ */
+#include "client/lib/kv.h"
+#include "proto/limits.h"
+
+#define TXN_BYTES_MAX ((size_t)1 << 30)
+
+struct strongroom_txn {
+    struct sr_arena arena;
+    const char *mistake;
+    bool lacks_memory;
+    bool writes;
+    bool is_else; /* the branch that is being built */
+    size_t condition_count;
+    size_t op_counts[2];
+    Etcdserverpb__Compare *conditions[SR_TXN_OPS_MAX];
+    Etcdserverpb__RequestOp *ops[2][SR_TXN_OPS_MAX];
+};
+
+struct strongroom_txn *strongroom_txn_new(void)
+{
+    struct strongroom_txn *txn = sr_try_zalloc(sizeof(*txn));
+    if (txn != NULL) {
+        sr_arena_init(&txn->arena, TXN_BYTES_MAX);
+    }
+    return txn;
+}
+
+void strongroom_txn_reset(struct strongroom_txn *txn)
+{
+    if (txn != NULL) {
+        sr_arena_reset(&txn->arena);
+        *txn = (struct strongroom_txn){.arena = txn->arena};
+    }
+}
+
+void strongroom_txn_free(struct strongroom_txn *txn)
+{
+    if (txn != NULL) {
+        sr_arena_close(&txn->arena);
+        sr_free(txn);
+    }
+}
+
+/* Note @mistake, which may be NULL. Returns whether @txn is still sound. */
+static bool goes_on(struct strongroom_txn *txn, const char *mistake)
+{
+    if (txn != NULL && txn->mistake == NULL) {
+        txn->mistake = mistake;
+    }
+    return txn != NULL && txn->mistake == NULL && !txn->lacks_memory;
+}
+
+/* Copy the keys of a new part, and return @size bytes for it. NULL: @txn has failed. */
+static void *add_part(struct strongroom_txn *txn, size_t size, struct strongroom_bytes key,
+                      const struct strongroom_options *options, struct key_range *ret)
+{
+    static const struct strongroom_options none;
+    options = options != NULL ? options : &none;
+    if (!goes_on(txn, key_range_mistake(key, options))) {
+        return NULL;
+    }
+    void *part = sr_arena_alloc(&txn->arena, size);
+    txn->lacks_memory = part == NULL || !key_range_make(&txn->arena, key, options, ret);
+    return txn->lacks_memory ? NULL : part;
+}
+
+void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
+                       struct strongroom_bytes key, enum strongroom_relation relation,
+                       int64_t number)
+{
+    struct key_range range;
+    Etcdserverpb__Compare *compare = add_part(txn, sizeof(*compare), key, NULL, &range);
+    bool is_known =
+        ((unsigned)field <= STRONGROOM_MOD_REVISION_OF || field == STRONGROOM_LEASE_OF) &&
+        (unsigned)relation <= STRONGROOM_NOT_EQUAL;
+    if (compare != NULL &&
+        goes_on(txn, is_known ? NULL : "a condition has an unknown field or relation") &&
+        goes_on(txn, txn->condition_count < SR_TXN_OPS_MAX ? NULL : "more than 128 conditions")) {
+        txn->conditions[txn->condition_count++] =
+            condition_make(compare, field, range.key, relation, number);
+    }
+}
+
+void strongroom_txn_if_value(struct strongroom_txn *txn, struct strongroom_bytes key,
+                             enum strongroom_relation relation, struct strongroom_bytes value)
+{
+    strongroom_txn_if(txn, STRONGROOM_VERSION_OF, key, relation, 0);
+    if (goes_on(txn, NULL)) {
+        Etcdserverpb__Compare *compare = txn->conditions[txn->condition_count - 1];
+        compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
+        txn->lacks_memory = !binary_copy(&txn->arena, value, &compare->value);
+    }
+}
+
+static void add_op(struct strongroom_txn *txn, Etcdserverpb__RequestOp *op,
+                   const struct strongroom_options *options)
+{
+    size_t *count = &txn->op_counts[txn->is_else];
+    bool is_for_commit = options != NULL && (options->fence != NULL || options->repeat != NULL);
+    if (goes_on(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
+        goes_on(txn, *count < SR_TXN_OPS_MAX ? NULL : "more than 128 operations in a branch")) {
+        txn->ops[txn->is_else][(*count)++] = op;
+        txn->writes |= op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    }
+}
+
+void strongroom_txn_get(struct strongroom_txn *txn, struct strongroom_bytes key,
+                        const struct strongroom_options *options)
+{
+    struct key_range range;
+    struct operation *get = add_part(txn, sizeof(*get), key, options, &range);
+    if (get != NULL) {
+        add_op(txn, operation_get(get, range, options), options);
+    }
+}
+
+void strongroom_txn_put(struct strongroom_txn *txn, struct strongroom_bytes key,
+                        struct strongroom_bytes value, const struct strongroom_options *options)
+{
+    struct key_range range;
+    struct operation *put = add_part(txn, sizeof(*put), key, NULL, &range);
+    if (put != NULL) {
+        ProtobufCBinaryData copy;
+        txn->lacks_memory = !binary_copy(&txn->arena, value, &copy);
+        add_op(txn, operation_put(put, range.key, copy, options), options);
+    }
+}
+
+void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes key,
+                           const struct strongroom_options *options)
+{
+    struct key_range range;
+    struct operation *delete = add_part(txn, sizeof(*delete), key, options, &range);
+    if (delete != NULL && goes_on(txn, operation_delete_mistake(options))) {
+        add_op(txn, operation_delete(delete, range, options), options);
+    }
+}
+
+void strongroom_txn_else(struct strongroom_txn *txn)
+{
+    if (txn != NULL && goes_on(txn, txn->is_else ? "a second else" : NULL)) {
+        txn->is_else = true;
+    }
+}
+
+static void send_txn(struct call *call, struct strongroom_txn *txn)
+{
+    if (txn == NULL || txn->lacks_memory) {
+        call_lacks_memory(call);
+    } else if (txn->mistake != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "transaction: %s", txn->mistake);
+    } else {
+        struct operation all;
+        operation_if(&all, txn->conditions, txn->condition_count, txn->ops[0], txn->op_counts[0]);
+        all.txn.failure = txn->ops[1];
+        all.txn.n_failure = txn->op_counts[1];
+        kv_send(call, &all.op, txn->writes ? CALL_WRITE : kv_read_traits(call->flags), kv_finish);
+    }
+}
+
+enum strongroom_code strongroom_commit(struct strongroom *client, const struct strongroom_txn *txn,
+                                       const struct strongroom_options *options,
+                                       const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    if (call != NULL) {
+        send_txn(call, (struct strongroom_txn *)(uintptr_t)txn); /* protobuf-c knows no const */
+    }
+    return call_run(client, call, ret);
+}

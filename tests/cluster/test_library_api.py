@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the programs of tests/library against a node of ours, and against an etcd.
+
+STRONGROOM_LIBRARY_BUILD names another build for the programs alone, such as a sanitized one.
+"""
+
+import os
+import pathlib
+import subprocess
+
+import pytest
+
+from cluster import BUILD, PATIENCE_S
+from etcd import Etcd
+
+PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "tests" / "library"
+
+
+def run(name, environment):
+    done = subprocess.run([PROGRAMS / f"api_{name}"], env=environment, timeout=4 * PATIENCE_S,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
+    print(done.stdout)
+    assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.parametrize("name", ["keys", "records", "loops", "memory"])
+def test_library_on_a_node(one_node, name):
+    one_node.start()
+    run(name, one_node.environment())
+
+
+@pytest.mark.parametrize("name", ["keys", "records"])
+def test_library_on_an_etcd(tmp_path, name):
+    with Etcd(tmp_path) as etcd:
+        run(name, {**os.environ, "STRONGROOM_ENDPOINTS": f"http://127.0.0.1:{etcd.port}", "SERVER_IS_ETCD": "yes"})

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The config, and the ways to wait: on the library's thread, on a loop of one's own, and in a call.
+ */
+#include "support.h"
+
+#include <poll.h>
+#include <pthread.h>
+
+TEST(a_wrong_config_names_its_field)
+{
+    const struct {
+        struct strongroom_config config;
+        const char *said;
+    } cases[] = {
+        {{0}, "endpoints"},
+        {{.endpoints = "a,https://me:secret@b"}, "number 2"},
+        {{.endpoints = "a:65536"}, "number 1"},
+        {{.endpoints = "[::1"}, "number 1"},
+        {{.endpoints = "[::1]:1,http://b"}, "TLS"},
+        {{.endpoints = "a", .ca = "/nowhere"}, "ca: /nowhere: No such file"},
+        {{.endpoints = "a", .ca = "/dev/null"}, "not a certificate"},
+        {{.endpoints = "a", .certificate = "c"}, "private_key"},
+        {{.endpoints = "a", .certificate = "/dev/null", .private_key = "-----BEGIN secret"},
+         "path"},
+        {{.endpoints = "a", .password = "secret"}, "user"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct strongroom *client = db;
+        EXPECT(INVALID, open, &cases[i].config, &client);
+        assert_says(cases[i].said);
+        assert_true(client == NULL && strstr(last->message, "secret") == NULL);
+    }
+}
+
+TEST(a_write_that_reached_nobody_is_not_in_doubt)
+{
+    struct strongroom *client = open_with((struct strongroom_config){.endpoints = "localhost:1"});
+    EXPECT(UNAVAILABLE, put, client, T("a"), T(""), WITH(.flags = STRONGROOM_FAIL_FAST));
+    EXPECT(TIMEOUT, put, client, T("a"), T(""), WITH(.timeout_ms = 30));
+    assert_says("https://localhost:1: connect");
+    strongroom_close(client);
+}
+
+TEST(completions_wait_for_the_own_loop)
+{
+    struct strongroom *client =
+        open_with((struct strongroom_config){.own_loop = true, .calls_max = 5000});
+    struct outcome gets = {0};
+    EXPECT(OK, get, client, T("a"), INTO(gets));
+    EXPECT(OK, put, client, T("a"), T("v"), NULL);
+    for (int i = 1; i < 5000; i++) { /* more than a connection carries */
+        EXPECT(OK, get, client, T("a"), INTO(gets));
+    }
+    EXPECT(LIMIT, get, client, T("a"), INTO(gets));
+    assert_int_equal(gets.count, 0);
+    while (gets.count < 5000) {
+        assert_int_equal(
+            poll(&(struct pollfd){.fd = strongroom_fd(client), .events = POLLIN}, 1, PATIENCE_MS),
+            1);
+        strongroom_dispatch(client);
+    }
+    assert_int_equal(gets.code, STRONGROOM_OK);
+    strongroom_close(client);
+}
+
+static void read_back(void *arg, const struct strongroom_result *put)
+{
+    const struct strongroom_result *get = NULL;
+    strongroom_get(db, T("a"), WITH(.revision = put->revision), &get);
+    note_outcome(arg, get);
+    strongroom_result_free(get);
+}
+
+TEST(a_completion_may_wait)
+{
+    struct outcome read = {0};
+    EXPECT(OK, put, db, T("a"), T("v"), WITH(.done = read_back, .arg = &read));
+    WAIT_UNTIL(read.count == 1);
+    assert_string_equal(read.value, "v");
+}
+
+static void *wait_for_ever(void *watch)
+{
+    return (void *)(uintptr_t)strongroom_next(watch, WITH(.timeout_ms = STRONGROOM_FOREVER), NULL);
+}
+
+TEST(a_shutdown_wakes_who_waits)
+{
+    struct strongroom_stream *watches[3];
+    struct strongroom_cache *cache = NULL;
+    pthread_t threads[3];
+    for (int i = 0; i < 3; i++) {
+        EXPECT(OK, watch, db, T("a"), &watches[i], NULL);
+        pthread_create(&threads[i], NULL, wait_for_ever, watches[i]);
+    }
+    EXPECT(OK, cache_open, db, T("a"), &cache, NULL);
+    EXPECT(OK, get_members, db, NULL);
+    assert_true(last->member_count >= 1 && last->members[0].id != 0);
+    strongroom_stream_cancel(watches[0]);
+    for (int i = 0; i < 3; i++) {
+        void *code = NULL;
+        pthread_join(threads[i], &code);
+        assert_int_equal((uintptr_t)code, STRONGROOM_CANCELLED);
+        strongroom_shutdown(db);
+    }
+    strongroom_close(db);
+    db = NULL;
+    EXPECT(CANCELLED, cache_get, cache, T("a"), NULL);
+    strongroom_cache_close(cache);
+    for (int i = 0; i < 3; i++) {
+        strongroom_stream_close(watches[i]);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RUN(a_wrong_config_names_its_field),    RUN(a_write_that_reached_nobody_is_not_in_doubt),
+        RUN(completions_wait_for_the_own_loop), RUN(a_completion_may_wait),
+        RUN(a_shutdown_wakes_who_waits),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

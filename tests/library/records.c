@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Leases, locks, elections, counters and journals, and writes that are repeated.
+ */
+#include "support.h"
+
+#include <pthread.h>
+
+TEST(a_lease_lives_while_it_is_kept)
+{
+    EXPECT(OK, lease_grant, db, 4, NULL);
+    int64_t kept = last->lease;
+    EXPECT(OK, put, db, T("kept"), T(""), WITH(.lease = kept));
+    EXPECT(OK, lease_grant, db, 4, WITH(.flags = STRONGROOM_NO_RENEWAL));
+    int64_t left = last->lease;
+    EXPECT(OK, put, db, T("left"), T(""), WITH(.lease = left));
+    EXPECT(TIMEOUT, lease_wait, db, kept, WITH(.timeout_ms = 4000));
+    WAIT_UNTIL(count_below("left") == 0);
+    EXPECT(NOT_FOUND, lease_renew, db, left, NULL);
+    EXPECT(OK, update, db, T("kept"), append_x, NULL, NULL);
+    EXPECT(OK, lease_info, db, kept, NULL);
+    assert_bytes(last->records[0].key, "kept");
+    assert_in_range(strongroom_lease_left_ms(db, kept), 1, 4000);
+
+    struct strongroom *other = open_with((struct strongroom_config){0});
+    EXPECT(OK, lease_revoke, other, kept, NULL);
+    strongroom_close(other);
+    EXPECT(EXPIRED, lease_wait, db, kept, NULL);
+    assert_int_equal(strongroom_lease_left_ms(db, kept), 0);
+}
+
+TEST(a_lock_goes_in_order_and_fences)
+{
+    struct outcome next[2] = {0};
+    EXPECT(OK, acquire, db, T("door"), 600, NULL);
+    struct strongroom_lock first = *last->lock;
+    EXPECT(UNAVAILABLE, acquire, db, T("door"), 600, WITH(.flags = STRONGROOM_TRY));
+    EXPECT(TIMEOUT, acquire, db, T("door"), 600, WITH(.timeout_ms = 100));
+    WAIT_UNTIL(count_below("door/") == 1);
+    for (int i = 0; i < 2; i++) {
+        EXPECT(OK, acquire, db, T("door"), 600, INTO(next[i]));
+        WAIT_UNTIL(count_below("door/") == 2 + i);
+    }
+    EXPECT(OK, counter_add, db, T("n"), 5, WITH(.fence = &first));
+    assert_true(last->number == 5 && next[0].count == 0);
+    EXPECT(OK, release, db, &first, NULL);
+    WAIT_UNTIL(next[0].count == 1);
+    assert_true(next[0].code == STRONGROOM_OK && next[0].lock.token > first.token);
+    EXPECT(EXPIRED, put, db, T("n"), T("late"), WITH(.fence = &first));
+    EXPECT(EXPIRED, delete, db, T("n"), WITH(.fence = &first));
+    EXPECT(OK, get, db, T("n"), WITH(.fence = &next[0].lock));
+    assert_bytes(last->records[0].value, "5");
+    assert_int_equal(next[1].count, 0);
+    EXPECT(OK, delete, db, T("door/"), WITH(.flags = STRONGROOM_PREFIX));
+    WAIT_UNTIL(next[1].count == 1);
+    assert_int_equal(next[1].code, STRONGROOM_EXPIRED); /* nobody is before it, but it has no key */
+}
+
+TEST(who_closes_leaves_the_queue)
+{
+    struct outcome waiting = {0};
+    struct strongroom *other = open_with((struct strongroom_config){0});
+    EXPECT(OK, acquire, db, T("door"), 600, NULL);
+    EXPECT(OK, acquire, other, T("door"), 600, INTO(waiting));
+    WAIT_UNTIL(count_below("door/") == 2);
+    strongroom_close(other);
+    assert_true(waiting.count == 1 && waiting.code == STRONGROOM_CANCELLED);
+    WAIT_UNTIL(count_below("door/") == 1);
+}
+
+TEST(an_election_is_observed)
+{
+    struct outcome seen = {0};
+    EXPECT(NOT_FOUND, leader, db, T("chair"), NULL);
+    EXPECT(OK, observe, db, T("chair"), 0, INTO(seen));
+    EXPECT(OK, campaign, db, T("chair"), T("ada"), 600, NULL);
+    struct strongroom_lock won = *last->lock;
+    WAIT_UNTIL(seen.count == 1);
+    assert_string_equal(seen.value, "ada");
+    EXPECT(OK, observe, db, T("chair"), won.token, INTO(seen));
+    EXPECT(OK, proclaim, db, &won, T("ada, moved"), NULL);
+    WAIT_UNTIL(seen.count == 2);
+    assert_string_equal(seen.value, "ada, moved");
+    EXPECT(OK, release, db, &won, NULL);
+    EXPECT(EXPIRED, proclaim, db, &won, T("again"), NULL);
+    EXPECT(NOT_FOUND, leader, db, T("chair"), NULL);
+}
+
+static void *change_records(void *failures)
+{
+    for (int i = 0; i < 10; i++) {
+        *(atomic_int *)failures +=
+            strongroom_update(db, T("xs"), append_x, NULL, NULL, NULL) != STRONGROOM_OK ||
+            strongroom_counter_add(db, T("sum"), -3, NULL, NULL) != STRONGROOM_OK ||
+            strongroom_journal_append(db, T("visits"), T("seen"), NULL, NULL) != STRONGROOM_OK;
+    }
+    return NULL;
+}
+
+TEST(threads_lose_no_change)
+{
+    pthread_t threads[6];
+    atomic_int failures = 0;
+    for (int i = 0; i < 6; i++) {
+        pthread_create(&threads[i], NULL, change_records, &failures);
+    }
+    for (int i = 0; i < 6; i++) {
+        pthread_join(threads[i], NULL);
+    }
+    assert_int_equal(failures, 0);
+    EXPECT(OK, get, db, T("xs"), NULL);
+    assert_int_equal(last->records[0].value.size, 60);
+    EXPECT(OK, get, db, T("sum"), NULL);
+    assert_bytes(last->records[0].value, "-180");
+    assert_int_equal(count_below("visits/"), 60);
+    EXPECT(OK, get, db, T("visits/00000000000000000060"), NULL);
+
+    EXPECT(INVALID, counter_add, db, T("xs"), 1, NULL);
+    EXPECT(INVALID, counter_add, db, T("sum"), INT64_MIN, NULL);
+    EXPECT(OK, delete, db, T("visits"), NULL);
+    EXPECT(INVALID, journal_append, db, T("visits"), T("over the first"), NULL);
+}
+
+TEST(a_repeat_gets_the_first_answer)
+{
+    EXPECT(OK, counter_add, db, T("n"), 1, NULL);
+    struct strongroom_request_id id = last->request_id;
+    EXPECT(OK, counter_add, db, T("n"), 10, NULL);
+    EXPECT(OK, get_status, db, NULL);
+    assert_int_equal(last->status->exactly_once, getenv("SERVER_IS_ETCD") == NULL);
+    if (last->status->exactly_once) {
+        EXPECT(OK, counter_add, db, T("n"), 1, WITH(.repeat = &id));
+        assert_int_equal(last->number, 1);
+        id.bytes[8] ^= 1; /* one that never arrived */
+        EXPECT(OK, counter_add, db, T("n"), 1, WITH(.repeat = &id));
+        assert_int_equal(last->number, 12);
+        id.bytes[1]--; /* and one of long ago */
+    }
+    EXPECT(OUTCOME_UNKNOWN, put, db, T("late"), T(""), WITH(.repeat = &id));
+    assert_memory_equal(&last->request_id, &(struct strongroom_request_id){0}, sizeof(id));
+    assert_int_equal(count_below("late"), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RUN(a_lease_lives_while_it_is_kept), RUN(a_lock_goes_in_order_and_fences),
+        RUN(who_closes_leaves_the_queue),    RUN(an_election_is_observed),
+        RUN(threads_lose_no_change),         RUN(a_repeat_gets_the_first_answer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
