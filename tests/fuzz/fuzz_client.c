@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What a server may answer to the client library. The first byte chooses a call. Then each request
+ * that the library queues gets the next message of the input, which is a byte for its size and its
+ * content. There is no network: nghttp2 is fuzzed by its makers.
+ */
+#include <string.h>
+
+#include "client/lib/endpoint.h"
+#include "client/lib/loop.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static struct strongroom_stream *stream;
+static struct strongroom_cache *cache;
+static int under_way;
+static volatile size_t sink;
+
+static void read_records(const struct strongroom_record *records, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        sink += strnlen(records[i].key.data, records[i].key.size) +
+                strnlen(records[i].value.data, records[i].value.size);
+    }
+}
+
+static void on_done(void *arg, const struct strongroom_result *result)
+{
+    (void)arg;
+    under_way--;
+    sink += strlen(result->message) + strlen(result->advice);
+    read_records(result->records, result->record_count);
+    for (size_t i = 0; i < result->response_count; i++) {
+        read_records(result->responses[i].records, result->responses[i].record_count);
+    }
+    for (size_t i = 0; i < result->event_count; i++) {
+        read_records(&result->events[i].record, 1);
+    }
+    if (stream != NULL && result->code == STRONGROOM_OK) {
+        under_way += strongroom_next(stream, &(struct strongroom_options){.done = on_done}, NULL) ==
+                     STRONGROOM_OK;
+    }
+}
+
+static enum strongroom_code begin_call(struct strongroom *client, uint8_t choice)
+{
+    static const struct strongroom_lock lock = {.token = 1, .key_size = 1};
+    const struct strongroom_options options = {.done = on_done,
+                                               .fence = choice >= 128 ? &lock : NULL};
+    struct strongroom_bytes key = strongroom_text("k");
+    switch (choice % 12) {
+    case 0:
+        return strongroom_get(client, key, &options, NULL);
+    case 1:
+        return strongroom_put(client, key, key, &options, NULL);
+    case 2:
+        return strongroom_delete(client, key, &options, NULL);
+    case 3:
+        return strongroom_range(client, key, &stream, &options, NULL);
+    case 4:
+        return strongroom_watch(client, key, &stream, &options, NULL);
+    case 5:
+        return strongroom_lease_info(client, 1, &options, NULL);
+    case 6:
+        return strongroom_acquire(client, key, 1, &options, NULL);
+    case 7:
+        return strongroom_observe(client, key, 0, &options, NULL);
+    case 8:
+        return strongroom_journal_append(client, key, key, &options, NULL);
+    case 9:
+        return strongroom_cache_open(client, key, &cache, &options, NULL);
+    case 10:
+        return strongroom_get_members(client, &options, NULL);
+    default:
+        return strongroom_get_status(client, &options, NULL);
+    }
+}
+
+/* False: no request waits. Without an endpoint, those that do are all delayed. */
+static bool answer(struct strongroom *client, struct sr_bytes message)
+{
+    do {
+        strongroom_dispatch(client);
+    } while (!sr_list_is_empty(&client->completions));
+    if (sr_list_is_empty(&client->delayed)) {
+        return false;
+    }
+    struct call *call = call_of(client->delayed.next);
+    sr_buf_clear(&call->answer);
+    sr_buf_append_u8(call->input, 0);
+    sr_buf_append_u32(call->input, (uint32_t)message.size);
+    sr_buf_append(call->input, message.data, message.size);
+    call->attempt.sent_ms = client->now_ms;
+    call_finish(call);
+    return true;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static struct strongroom *client;
+    if (client == NULL) {
+        const struct strongroom_config config = {.endpoints = "http://127.0.0.1:1",
+                                                 .own_loop = true};
+        sr_check(strongroom_open(&config, &client, NULL) == STRONGROOM_OK);
+        endpoint_remove(client, 0);
+    }
+    struct sr_reader input = sr_reader_of(data, size);
+    sr_check(begin_call(client, sr_read_u8(&input)) == STRONGROOM_OK);
+    under_way++;
+    while (!input.failed && answer(client, sr_read_bytes(&input, sr_read_u8(&input)))) {
+    }
+    strongroom_shutdown(client);
+    strongroom_stream_close(stream);
+    strongroom_cache_close(cache);
+    stream = NULL;
+    cache = NULL;
+    while (answer(client, (struct sr_bytes){0})) {
+    }
+    sr_check(under_way == 0 && client->references == 1);
+    client->is_shut_down = false;
+    return 0;
+}
