@@ -39,11 +39,16 @@ void client_unlock(struct strongroom *client)
     }
 }
 
-void client_read_clock(struct strongroom *client)
+uint64_t client_clock_ms(clockid_t clock)
 {
     struct timespec now;
-    sr_check(clock_gettime(CLOCK_BOOTTIME, &now) == 0);
-    client->now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    sr_check(clock_gettime(clock, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+void client_read_clock(struct strongroom *client)
+{
+    client->now_ms = client_clock_ms(CLOCK_BOOTTIME);
 }
 
 uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned first_ms,

@@ -85,6 +85,8 @@ struct strongroom {
 void client_lock(struct strongroom *client);
 /* Wake who has work now, and give the mutex back. This frees a client without references. */
 void client_unlock(struct strongroom *client);
+/* base/clock.h is not for the library: it has global state. */
+uint64_t client_clock_ms(clockid_t clock);
 /* Set now_ms. */
 void client_read_clock(struct strongroom *client);
 /* A pause before try number @tries + 1: @first_ms, doubled each time up to @most_ms, less up to a

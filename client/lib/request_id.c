@@ -4,7 +4,8 @@
  */
 #include "client/lib/request_id.h"
 
-#include "base/clock.h"
+#include <time.h>
+
 #include "proto/level.h"
 
 /* The cluster promises ten minutes. The rest is for the way there, and for clocks that differ. */
@@ -17,14 +18,15 @@ void request_id_make(struct call *call)
 {
     struct strongroom *client = call->client;
     uint8_t *bytes = call->result.request_id.bytes;
-    sr_put_u64(bytes, sr_clock_wall_ms() << 16 | (uint16_t)client->next_id[1]);
+    sr_put_u64(bytes, client_clock_ms(CLOCK_REALTIME) << 16 | (uint16_t)client->next_id[1]);
     sr_put_u64(bytes + 8, client->next_id[0]++);
     call->id_born_ms = (int64_t)client->now_ms;
 }
 
 void request_id_adopt(struct call *call, const struct strongroom_request_id *id)
 {
-    int64_t age_ms = (int64_t)sr_clock_wall_ms() - (int64_t)(sr_get_u64(id->bytes) >> 16);
+    int64_t age_ms =
+        (int64_t)client_clock_ms(CLOCK_REALTIME) - (int64_t)(sr_get_u64(id->bytes) >> 16);
     call->result.request_id = *id;
     call->id_born_ms =
         (int64_t)call->client->now_ms - (age_ms < -CLOCK_AHEAD_MS ? REMEMBERED_MS : age_ms);
