@@ -4,7 +4,8 @@
  *
  * A repeat cannot send the same transaction again, since the key may have changed. It sends one
  * that never succeeds, under the old request id. If the first one took effect, its answer comes
- * back. Otherwise the id is used up, the first one never can, and we begin anew.
+ * back. Otherwise the id is used up, and the first one never can. We do not go on under a new id,
+ * which a second repeat would not know of.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -80,7 +81,11 @@ static void on_written(struct call *call)
     if (!kv_take(call)) {
         return;
     }
-    if (!result->succeeded && change->conflicts++ == 0) {
+    if (!result->succeeded && change->refused_at < 0) {
+        call->maybe_done = false;
+        result->advice = "make the call again, as a new one";
+        call_fail(call, STRONGROOM_TIMEOUT, "the call that is repeated had no effect");
+    } else if (!result->succeeded && change->conflicts++ == 0) {
         read_current(call);
     } else if (!result->succeeded) {
         call_park(call, NULL,
@@ -163,6 +168,7 @@ static void begin_change(struct call *call, struct strongroom_bytes key, struct 
     *change = wanted;
     change->refused_at = -1;
     call->task = change;
+    call->flags &= ~(uint32_t)STRONGROOM_REPEATABLE; /* our own write would look like a conflict */
     if (call->is_repeat) {
         write_if_unchanged(call, &(struct strongroom_record){.mod_revision = -1},
                            strongroom_text(""));

@@ -51,6 +51,9 @@ void __wrap_free(void *memory)
             options.repeat = code == STRONGROOM_NO_MEMORY ? NULL : &kept[kept_count]->request_id;  \
             code = strongroom_##function(__VA_ARGS__, &options, &kept[++kept_count]);              \
         }                                                                                          \
+        if (code == STRONGROOM_TIMEOUT && options.repeat != NULL) { /* it had no effect */         \
+            code = strongroom_##function(__VA_ARGS__, NULL, &kept[++kept_count]);                  \
+        }                                                                                          \
         result = kept[kept_count++];                                                               \
         if (code != STRONGROOM_OK) {                                                               \
             fail_msg("allocation %ld: %s", (long)failing, result->message);                        \
