@@ -48,7 +48,7 @@ static inline void sr_list_remove(struct sr_list *item)
 
 /* Visit each link @at of @list. The body may remove that link, and no other. */
 #define sr_list_each(at, list)                                                                     \
-    for (struct sr_list *at = (list)->next, *after_##at = (at)->next; (at) != (list);              \
+    for (struct sr_list * (at) = (list)->next, *after_##at = (at)->next; (at) != (list);           \
          (at) = after_##at, after_##at = (at)->next)
 
 #endif

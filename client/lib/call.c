@@ -113,6 +113,13 @@ void call_drop(struct call *call)
     client->spare_count++;
 }
 
+void call_make_sendable(struct call *call)
+{
+    struct sr_list *sendable = &call->client->sendable;
+    sr_list_append(call_has(call, CALL_URGENT) ? sendable->next : sendable, &call->link);
+    call->client->has_work = true;
+}
+
 void call_finish(struct call *call)
 {
     call_withdraw(call);
@@ -173,6 +180,9 @@ static bool activate(struct call *call, enum call_state state, call_step *then)
     sr_list_append(&client->active, &call->active);
     if (call->is_chore ? client->is_closed : client->is_shut_down) {
         call_fail(call, STRONGROOM_CANCELLED, "the client was shut down");
+    } else if (state == CALL_PARKED && client->now_ms >= call->deadline_ms) {
+        call_fail(call, STRONGROOM_TIMEOUT,
+                  "the deadline has passed"); /* a tick may never see it */
     } else if (!call->is_chore) {
         loop_hurry(client);
     }
@@ -215,8 +225,7 @@ static uint8_t *enqueue(struct call *call, const struct method *method, unsigned
         call_lacks_memory(call);
         return NULL;
     }
-    sr_list_append(&call->client->sendable, &call->link);
-    call->client->has_work = true;
+    call_make_sendable(call);
     uint8_t *prefix = sr_buf_extend(&call->request, GRPC_PREFIX_BYTES + size);
     prefix[0] = 0;
     sr_put_u32(prefix + 1, (uint32_t)size);

@@ -41,7 +41,8 @@ enum call_trait {
     CALL_LONG = 1 << 6,         /* a late answer says nothing about the node */
     CALL_RAW = 1 << 7,          /* the user has packed it */
     CALL_LOGIN = 1 << 8,
-    CALL_PROBE = 1 << 9, /* it is for one node, and is not sent again */
+    CALL_PROBE = 1 << 9,   /* it is for one node, and is not sent again */
+    CALL_URGENT = 1 << 10, /* it waits neither behind other calls nor for a login */
 
     CALL_READ = CALL_REPEATABLE | CALL_NEEDS_LEADER,
     CALL_WRITE = CALL_CHANGES | CALL_HAS_ID | CALL_TO_LEADER | CALL_NEEDS_LEADER,
@@ -161,6 +162,8 @@ bool call_unpack(struct call *call, const ProtobufCMessageDescriptor *descriptor
 
 /* Take @call out of its list. If it was sent, cancel the attempt. */
 void call_withdraw(struct call *call);
+/* Let the next turn send it. It is queued, and in no list. */
+void call_make_sendable(struct call *call);
 /* Make it ready. */
 void call_finish(struct call *call);
 /* Give it an error, and make it ready unless it is held. The arguments may point to its message. */

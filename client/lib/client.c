@@ -82,11 +82,11 @@ static void start_client(struct call *call, const struct strongroom_config *conf
 {
     struct strongroom *client = call->client;
     struct sr_err err = {0};
-    if (getentropy(client->next_id, sizeof(client->next_id)) != 0) {
+    if (getentropy(&client->next_id, sizeof(client->next_id)) != 0) {
         call_fail(call, STRONGROOM_UNAVAILABLE, "the kernel gives no random numbers: %m");
         return;
     }
-    client->random = (unsigned)(client->next_id[1] >> 32);
+    client->random = (unsigned)(client->next_id >> 32);
     if (client_configure(client, config, &err) != SR_OK) {
         call_fail(call, err.status == SR_LIMIT ? STRONGROOM_NO_MEMORY : STRONGROOM_INVALID, "%s",
                   err.text);

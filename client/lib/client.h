@@ -44,6 +44,7 @@ struct strongroom {
     size_t endpoint_count;
     uint64_t cluster_id; /* 0: none has answered yet */
     uint64_t term;       /* the greatest that had a leader */
+    int64_t revision;    /* the greatest that a node has told of */
     uint32_t feature_level;
     uint64_t alert_since_ms; /* calls have trouble, so nodes are probed often */
     uint64_t alert_until_ms;
@@ -58,7 +59,7 @@ struct strongroom {
     size_t spare_count;
     size_t call_count;            /* the user's that are under way */
     enum strongroom_code refusal; /* why call_begin gave NULL */
-    uint64_t next_id[2];          /* random; the first counts on */
+    uint64_t next_id;
     size_t stream_count;
     struct sr_list keepers;
     size_t keeper_count;

@@ -143,6 +143,8 @@ int credentials_update(struct credentials *credentials, struct pem_files *files,
         return status;
     }
     SSL_CTX_free(credentials->context);
+    X509 *ours = SSL_CTX_get0_certificate(context);
+    credentials->subject_hash = ours == NULL ? 0 : (uint16_t)X509_subject_name_hash(ours);
     credentials->context = context;
     credentials->files = *files;
     *files = before;

@@ -32,6 +32,7 @@ struct credentials {
     struct pem_paths paths;
     struct pem_files files; /* what `context` is made of */
     SSL_CTX *context;
+    uint16_t subject_hash; /* of our certificate; 0 without one */
 };
 
 /* Make the first context from `paths`. It blocks. Errors are as above. */

@@ -31,6 +31,9 @@ struct node {
     bool is_in_zone;
     uint64_t id;
     uint64_t term; /* 0: it does not tell us */
+    int64_t revision;
+    uint64_t behind_since_ms; /* probes have found it at this revision, and others further */
+    bool is_stuck;            /* for too long */
     uint64_t probed_ms;
     uint64_t listed_ms;        /* when we asked for MemberList */
     uint64_t quiet_since_ms;   /* its last byte, or our last PING if that is later */

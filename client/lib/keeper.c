@@ -35,16 +35,17 @@ void keeper_renew(struct call *call, int64_t lease, call_step *then)
 {
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     request.id = lease;
-    call_send(call, &method_renew, CALL_LEASED_WRITE, &request.base, then);
+    call_send(call, &method_renew, CALL_LEASED_WRITE | (call->is_chore ? CALL_URGENT : 0),
+              &request.base, then);
 }
 
 bool keeper_take_renewal(struct call *call)
 {
     const Etcdserverpb__LeaseKeepAliveResponse *response = call->response;
+    call->result.lease = call_is_ok(call) ? response->id : 0;
     if (call_is_ok(call) && response->ttl <= 0) {
         call_fail(call, STRONGROOM_NOT_FOUND, "there is no such lease");
     } else if (call_is_ok(call)) {
-        call->result.lease = response->id;
         call->result.ttl_seconds = response->ttl;
     }
     return call_is_ok(call);

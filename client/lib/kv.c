@@ -102,6 +102,9 @@ int64_t kv_revision(struct call *call, const Etcdserverpb__ResponseHeader *heade
     if (header != NULL && client->term != 0 && header->raft_term > client->term) {
         routing_alert(client);
     }
+    if (header != NULL && header->revision > client->revision) {
+        client->revision = header->revision;
+    }
     return header == NULL ? 0 : header->revision;
 }
 

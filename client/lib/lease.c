@@ -69,6 +69,8 @@ static void on_first_renewal(struct call *call)
 {
     if (keeper_take_renewal(call)) {
         (void)keep_alive(call);
+    } else if (call->result.code == STRONGROOM_NOT_FOUND) {
+        keeper_stop(call->client, call->result.lease);
     }
 }
 

@@ -102,7 +102,8 @@ static void on_predecessor(struct call *call)
     if (!kv_take(call) && call->result.code != STRONGROOM_EXPIRED) {
         return;
     }
-    if (!call_is_ok(call) || keeper_left_ms(call->client, queue->lock.lease) == 0) {
+    int64_t left_ms = keeper_left_ms(call->client, queue->lock.lease);
+    if (!call_is_ok(call) || left_ms == 0) {
         call_fail(call, STRONGROOM_EXPIRED, "our place in the queue has ended with its lease");
     } else if (call->result.record_count == 0) {
         call->result = (struct strongroom_result){
@@ -112,6 +113,8 @@ static void on_predecessor(struct call *call)
         call_fail(call, STRONGROOM_UNAVAILABLE, "somebody else holds the lock");
     } else {
         await_change(call);
+        /* Look again when our lease would end, unless it is renewed. */
+        call->wake_ms = call->client->now_ms + (uint64_t)left_ms;
     }
 }
 

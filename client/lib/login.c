@@ -77,7 +77,8 @@ void login_begin(struct strongroom *client)
     login->refusal[0] = 0;
     login->call->cleanup = wipe_login;
     call_send(login->call, &method_authenticate,
-              CALL_READ | CALL_TO_LEADER | CALL_LONG | CALL_LOGIN, &request.base, on_login);
+              CALL_READ | CALL_TO_LEADER | CALL_LONG | CALL_LOGIN | CALL_URGENT, &request.base,
+              on_login);
 }
 
 bool login_again(struct strongroom *client, uint64_t number)

@@ -54,6 +54,24 @@ static struct endpoint *answering(struct call *call)
     return NULL;
 }
 
+static void take_revision(struct endpoint *endpoint, int64_t revision)
+{
+    struct strongroom *client = endpoint->client;
+    struct node *node = &endpoint->node;
+    if (revision == 0) { /* MemberList has none */
+        return;
+    }
+    client->revision = revision > client->revision ? revision : client->revision;
+    if (revision > node->revision || revision == client->revision) {
+        node->behind_since_ms = 0;
+    } else if (node->behind_since_ms == 0) {
+        node->behind_since_ms = node->probed_ms;
+    }
+    node->revision = revision;
+    node->is_stuck =
+        node->behind_since_ms != 0 && node->probed_ms >= node->behind_since_ms + client->silence_ms;
+}
+
 /* False: the endpoint has failed. */
 static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseHeader *header)
 {
@@ -62,6 +80,7 @@ static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseH
     if (header != NULL && (client->cluster_id == 0 || client->cluster_id == header->cluster_id)) {
         client->cluster_id = header->cluster_id;
         endpoint->node.id = header->member_id;
+        take_revision(endpoint, header->revision);
         return true;
     }
     if (header != NULL) {
@@ -149,8 +168,9 @@ static void list_members_if_due(struct call *call, struct endpoint *endpoint)
     if (!call_is_ok(call)) { /* what it has told before will not be brought up to date */
         node->term = 0;
         node->is_leaderless = false;
+        node->is_stuck = false;
     }
-    if (!node->is_probed || node->probed_ms - node->listed_ms >= EVERY_IDLE_MS) {
+    if (!node->is_probed || node->id == 0 || node->probed_ms - node->listed_ms >= EVERY_IDLE_MS) {
         node->listed_ms = node->probed_ms;
         ask(call, &method_member_list, on_member_list);
     }

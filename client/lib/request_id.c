@@ -18,8 +18,8 @@ void request_id_make(struct call *call)
 {
     struct strongroom *client = call->client;
     uint8_t *bytes = call->result.request_id.bytes;
-    sr_put_u64(bytes, client_clock_ms(CLOCK_REALTIME) << 16 | (uint16_t)client->next_id[1]);
-    sr_put_u64(bytes + 8, client->next_id[0]++);
+    sr_put_u64(bytes, client_clock_ms(CLOCK_REALTIME) << 16 | client->credentials.subject_hash);
+    sr_put_u64(bytes + 8, client->next_id++);
     call->id_born_ms = (int64_t)client->now_ms;
 }
 
@@ -43,5 +43,7 @@ bool request_id_is_remembered(const struct call *call)
     const struct strongroom *client = call->client;
     bool counts = client->feature_level != 0 && client->feature_level < SR_FEATURE_LEVEL_TRUST;
     return sr_get_u64(call->result.request_id.bytes) != 0 &&
+           (uint16_t)sr_get_u64(call->result.request_id.bytes) ==
+               client->credentials.subject_hash &&
            (int64_t)client->now_ms - call->id_born_ms < (counts ? COUNTED_MS : REMEMBERED_MS);
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Request ids: the date in milliseconds (48 bits), then 80 bits that begin at random and count on.
- * A cluster cannot tell an id that it has forgotten from a new one. So the client must know how old
- * an id is, also one that another process has made.
+ * Request ids: the date in milliseconds (48 bits), a hash of the certificate's subject (16), and a
+ * count that begins at random (64). A cluster takes an id for a new one if it has forgotten it, or
+ * had it from another name. So the client must know both of an id, also one that another process
+ * has made.
  */
 #ifndef SR_CLIENT_LIB_REQUEST_ID_H
 #define SR_CLIENT_LIB_REQUEST_ID_H

@@ -3,8 +3,8 @@
  * A node can fail without closing its connection. We tell three ways apart:
  *
  *   silent     it answers no PING: its process, its machine or the network hangs
- *   cut off    it answers, but has no leader, or one of an old term
- *   stalled    it says that all is well, but answers no call: its disk hangs
+ *   cut off    it answers, but has no leader, one of an old term, or stands still at an old
+ * revision stalled    it says that all is well, but answers no call: its disk hangs
  *
  * Leaving a node is cheap, as the connection stays and a request id makes a second attempt
  * harmless. So we leave early, and do not mind being wrong.
@@ -19,9 +19,10 @@
 #include "client/lib/request_id.h"
 #include "client/lib/retry.h"
 
-#define SLOW_MS  100 /* a node that has answered no call for this long is probed */
-#define ALERT_MS 600
-#define SHUN_MS  2000
+#define SLOW_MS         100 /* a node that has answered no call for this long is probed */
+#define ALERT_MS        600
+#define LAST_ANSWERS_MS 30000
+#define SHUN_MS         2000
 /* A stream stays through the moment in which its node has not heard of a new leader yet. */
 #define STREAM_PATIENCE_MS 150
 
@@ -40,7 +41,8 @@ static bool is_silent(const struct endpoint *endpoint)
 static bool is_cut_off(const struct endpoint *endpoint)
 {
     const struct node *node = &endpoint->node;
-    return node->is_leaderless || (node->term != 0 && node->term < endpoint->client->term);
+    return node->is_leaderless || node->is_stuck ||
+           (node->term != 0 && node->term < endpoint->client->term);
 }
 
 static bool is_usable(const struct endpoint *endpoint)
@@ -63,6 +65,7 @@ static unsigned rank(const struct endpoint *endpoint, const struct call *call)
 {
     const struct node *node = &endpoint->node;
     const bool reasons[] = {
+        node->id != 0, /* it has shown that it is of our cluster */
         !is_cut_off(endpoint),
         !node->is_learner,
         !is_shunned(endpoint),
@@ -84,7 +87,10 @@ static struct endpoint *choose(const struct call *call)
     struct endpoint *best = NULL;
     for (size_t i = 0; i < call->client->endpoint_count; i++) {
         struct endpoint *endpoint = call->client->endpoints[i];
-        if (is_usable(endpoint) && (best == NULL || rank(endpoint, call) > rank(best, call))) {
+        bool is_stranger =
+            endpoint->node.id == 0 && call->client->cluster_id != 0 && !call_has(call, CALL_LOGIN);
+        if (is_usable(endpoint) && !is_stranger &&
+            (best == NULL || rank(endpoint, call) > rank(best, call))) {
             best = endpoint;
         }
     }
@@ -97,6 +103,7 @@ static const char *trouble_of(const struct endpoint *endpoint)
            : endpoint->state == ENDPOINT_LOOKING_UP           ? "the name is not resolved yet"
            : !endpoint->node.is_probed || is_silent(endpoint) ? "it does not answer"
            : !connection_takes_calls(endpoint)                ? "it is stopping"
+           : endpoint->node.is_stuck                          ? "it has fallen behind"
            : is_cut_off(endpoint)                             ? "it has no leader"
            : !connection_has_room(endpoint)                   ? "it takes no more calls at a time"
                                                               : NULL;
@@ -126,8 +133,11 @@ void routing_delay(struct call *call, uint64_t ms)
     sr_check(call->state == CALL_QUEUED);
     call->wake_ms = client->now_ms + ms;
     sr_list_remove(&call->link);
-    sr_list_append(ms == 0 ? &client->sendable : &client->delayed, &call->link);
-    client->has_work |= ms == 0;
+    if (ms == 0) {
+        call_make_sendable(call);
+    } else {
+        sr_list_append(&client->delayed, &call->link);
+    }
 }
 
 void routing_news(struct strongroom *client)
@@ -167,12 +177,13 @@ void routing_send(struct strongroom *client)
     while (!sr_list_is_empty(&client->sendable)) {
         struct call *call = call_of(client->sendable.next);
         struct endpoint *endpoint = choose(call);
-        bool lacks_token = client->login.is_awaited && !call_has(call, CALL_LOGIN);
+        bool lacks_token = client->login.is_awaited && !call_has(call, CALL_URGENT);
         if (client->now_ms >= call->deadline_ms) {
             routing_fail(call, STRONGROOM_TIMEOUT, "the deadline has passed");
         } else if (call->maybe_done && !retry_is_safe(call)) {
             call_fail(call, STRONGROOM_OUTCOME_UNKNOWN,
-                      "the cluster may no longer remember the request id");
+                      "the cluster may no longer remember the request id, or it is of another "
+                      "certificate");
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
         } else if (lacks_token && client->login.refusal[0] != 0) {
@@ -235,10 +246,10 @@ static void move_calls(struct endpoint *from)
     }
 }
 
-static bool owes_answers(struct endpoint *endpoint)
+static bool has_calls_but(struct endpoint *endpoint, unsigned traits)
 {
     sr_list_each (at, &endpoint->connection.calls) {
-        if (!call_has(call_of(at), CALL_LONG)) {
+        if (!call_has(call_of(at), traits)) {
             return true;
         }
     }
@@ -254,7 +265,7 @@ static void look_after(struct endpoint *endpoint)
         node->waiting_since_ms = 0;
     } else if (has_lasted(endpoint, node->waiting_since_ms, SLOW_MS)) {
         routing_alert(client);
-    } else if (node->waiting_since_ms == 0 && owes_answers(endpoint)) {
+    } else if (node->waiting_since_ms == 0 && has_calls_but(endpoint, CALL_LONG)) {
         node->waiting_since_ms = client->now_ms;
     }
     if (routing_is_healthy(endpoint) || !node->is_probed) {
@@ -267,9 +278,10 @@ static void look_after(struct endpoint *endpoint)
         move_calls(endpoint);
     }
     probe_tick(endpoint);
-    /* After GOAWAY a stream would keep the connection for ever. */
-    if (!connection_takes_calls(endpoint) && !owes_answers(endpoint) &&
-        has_lasted(endpoint, node->probed_ms, client->timeout_ms)) {
+    /* After GOAWAY there are no probes, and a stream would keep the connection for ever. */
+    if (!connection_takes_calls(endpoint) &&
+        (!has_calls_but(endpoint, CALL_STREAM | CALL_PROBE) ||
+         has_lasted(endpoint, node->quiet_since_ms, LAST_ANSWERS_MS))) {
         endpoint_fail(endpoint, "the node ended the connection");
     }
 }

@@ -8,10 +8,11 @@
  *     result, which you give to strongroom_result_free.
  *   - With options->done it does not wait. OK: *ret is NULL, and `done` will run exactly once, from
  *     strongroom_dispatch. Any other code: `done` will not run, and *ret says why.
- * A call tries again, at any node, until its deadline. It ends about 10 ms after that at the
- * latest. Calls that are under way together take effect in any order. Besides the codes that it
- * names, any call may end with TIMEOUT, UNAVAILABLE, INVALID, UNAUTHENTICATED, DENIED, REFUSED,
- * LIMIT, NO_MEMORY, CANCELLED or PROTOCOL, and any write with OUTCOME_UNKNOWN or ANSWER_LOST.
+ * A call tries again, at any node, until its deadline. It ends about 10 ms after that, or later
+ * while a stream unpacks many megabytes. Calls that are under way together take effect in any
+ * order. Besides the codes that it names, any call may end with TIMEOUT, UNAVAILABLE, INVALID,
+ * UNAUTHENTICATED, DENIED, REFUSED, LIMIT, NO_MEMORY, CANCELLED or PROTOCOL, and any write with
+ * OUTCOME_UNKNOWN or ANSWER_LOST.
  *
  * Threads. Any thread may call any function at any time, also from a completion, unless the
  * function says otherwise. Completions of a client run one at a time. Keep them short: leases are
@@ -25,7 +26,9 @@
  * write takes effect now. If that call cannot begin (LIMIT, NO_MEMORY, CANCELLED), you know no more
  * than before. It works for nine minutes. Later, the call ends with OUTCOME_UNKNOWN at once and its
  * request_id is all zero: only reading the record can tell. An etcd knows no request ids. There, a
- * write that may have arrived is not sent again, and ends in that last way.
+ * write that may have arrived is not sent again, and ends in that last way. One gap remains: a node
+ * that is frozen for more than ten minutes with an attempt in its hands may apply it again when it
+ * wakes.
  */
 #ifndef STRONGROOM_H
 #define STRONGROOM_H
@@ -223,7 +226,8 @@ enum strongroom_code strongroom_observe(struct strongroom *client, struct strong
                                         const struct strongroom_result **ret);
 
 /* ---- Records. The first three read and then write, and begin again if somebody else was faster.
- * Options: fence, repeat. ---- */
+ * Options: fence, repeat. Here a repeat only finds out: it gives the first answer, or TIMEOUT if
+ * that call had no effect. Then make a new one. ---- */
 
 /* Replace the value of @key by what @modify makes of it; the record keeps its lease. @modify may
  * run several times: on this thread, or where completions run.
@@ -256,8 +260,9 @@ enum strongroom_code strongroom_cache_open(struct strongroom *client,
                                            const struct strongroom_options *options,
                                            const struct strongroom_result **ret);
 /* Read one key from the copy, which lags as a watch does. While the watch has no node, this waits,
- * unless STALE. To read your own write below the prefix, pass its revision in the options.
- * Result: one of records, revision. NOT_FOUND. LIMIT, DENIED: the cache has ended for good. */
+ * unless STALE. To read your own write, pass its revision in the options, if it changed a key below
+ * the prefix. Result: one of records, revision. NOT_FOUND. LIMIT, DENIED, UNAUTHENTICATED: the
+ * cache has ended for good. */
 enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
                                           struct strongroom_bytes key,
                                           const struct strongroom_options *options,

@@ -54,7 +54,7 @@ struct strongroom_config {
      * 2379. Either all have TLS, or all begin with http://, which only an etcd serves. */
     const char *endpoints;
     /* Paths of PEM files. They are read again for each new connection, so you may replace them at
-     * any time. Keep the common name: it is who you are, also for request ids. */
+     * any time. Keep the subject: it is who you are, also for request ids. */
     const char *ca; /* NULL: the authorities of the system */
     const char *certificate;
     const char *private_key;
@@ -72,7 +72,8 @@ struct strongroom_config {
     uint64_t reserved[8];
 };
 
-/* Names one write. You may store it, and give it to another process of the same user. */
+/* Names one write. You may store it, and give it to another process, whose certificate has the same
+ * subject and whose clock is within a minute of this one's. */
 struct strongroom_request_id {
     uint8_t bytes[16];
 };
@@ -136,11 +137,12 @@ struct strongroom_status {
  * it and all that it points to, and later versions add fields at its end. */
 struct strongroom_result {
     enum strongroom_code code;
+    int grpc_code; /* if `message` is the server's own; otherwise 0 */
     /* Each is one line, and never NULL. The library puts no key, value or password into them. */
     const char *message;  /* what went wrong */
     const char *endpoint; /* where: the node that was asked last, also after a success */
     const char *advice;   /* what to do next */
-    int grpc_code;        /* if `message` is the server's own; otherwise 0 */
+
     struct strongroom_request_id request_id; /* of a write */
 
     int64_t revision; /* of the store when it answered; after a write, that of the write */

@@ -147,12 +147,32 @@ void strongroom_txn_else(struct strongroom_txn *txn)
     }
 }
 
+static void on_conditions(struct call *call)
+{
+    kv_finish(call);
+    call->result.response_count = 0;
+}
+
+/* A node would answer a transaction without operations from what it has, however old that is. */
+static void send_conditions(struct call *call, struct strongroom_txn *txn)
+{
+    const struct strongroom_options counted = {.flags = STRONGROOM_COUNT_ONLY |
+                                                        (call->flags & STRONGROOM_STALE)};
+    struct operation parts[2];
+    Etcdserverpb__RequestOp *get =
+        operation_get(&parts[0], (struct key_range){.key = txn->conditions[0]->key}, &counted);
+    kv_send(call, operation_if(&parts[1], txn->conditions, txn->condition_count, &get, 1),
+            kv_read_traits(call->flags), on_conditions);
+}
+
 static void send_txn(struct call *call, struct strongroom_txn *txn)
 {
     if (txn == NULL || txn->lacks_memory) {
         call_lacks_memory(call);
     } else if (txn->mistake != NULL) {
         call_fail(call, STRONGROOM_INVALID, "transaction: %s", txn->mistake);
+    } else if (txn->condition_count > 0 && txn->op_counts[0] + txn->op_counts[1] == 0) {
+        send_conditions(call, txn);
     } else {
         struct operation all;
         operation_if(&all, txn->conditions, txn->condition_count, txn->ops[0], txn->op_counts[0]);

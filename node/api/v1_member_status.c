@@ -156,6 +156,6 @@ void service_member_status(struct sr_service *service, struct sr_call *call,
     add_alarms(&view, record);
     add_progress(&view, service, record);
     add_warnings(&view, context->certificates);
-    service_reply(service, call, 0, &view.response.base);
+    service_reply(service, call, sr_store_revision(service->context->store), &view.response.base);
     strongroom__cluster_record__free_unpacked(record, NULL);
 }

@@ -95,6 +95,8 @@ TEST(a_transaction_takes_one_branch)
     strongroom_txn_if(txn, STRONGROOM_MOD_REVISION_OF, T("a"), STRONGROOM_EQUAL, last->revision);
     strongroom_txn_if(txn, STRONGROOM_LEASE_OF, T("a"), STRONGROOM_LESS, 1);
     strongroom_txn_if_value(txn, T("a"), STRONGROOM_EQUAL, T("one"));
+    EXPECT(OK, commit, db, txn, NULL);
+    assert_true(last->succeeded && last->response_count == 0);
     strongroom_txn_delete(txn, T("a"), NULL);
     strongroom_txn_put(txn, T("b"), T("two"), NULL);
     strongroom_txn_else(txn);

@@ -56,6 +56,19 @@ TEST(a_lock_goes_in_order_and_fences)
     assert_int_equal(next[1].code, STRONGROOM_EXPIRED); /* nobody is before it, but it has no key */
 }
 
+TEST(who_waits_learns_that_its_lease_has_ended)
+{
+    struct outcome waiting = {0};
+    EXPECT(OK, acquire, db, T("door"), 600, NULL);
+    int64_t held = last->lease;
+    EXPECT(OK, acquire, db, T("door"), 3, INTO(waiting));
+    WAIT_UNTIL(count_below("door/") == 2);
+    EXPECT(OK, get, db, T("door/"), WITH(.flags = STRONGROOM_PREFIX));
+    EXPECT(OK, lease_revoke, db, last->records[last->records[0].lease == held].lease, NULL);
+    WAIT_UNTIL(waiting.count == 1);
+    assert_int_equal(waiting.code, STRONGROOM_EXPIRED);
+}
+
 TEST(who_closes_leaves_the_queue)
 {
     struct outcome waiting = {0};
@@ -132,8 +145,13 @@ TEST(a_repeat_gets_the_first_answer)
         EXPECT(OK, counter_add, db, T("n"), 1, WITH(.repeat = &id));
         assert_int_equal(last->number, 1);
         id.bytes[8] ^= 1; /* one that never arrived */
-        EXPECT(OK, counter_add, db, T("n"), 1, WITH(.repeat = &id));
-        assert_int_equal(last->number, 12);
+        EXPECT(TIMEOUT, counter_add, db, T("n"), 1, WITH(.repeat = &id));
+        EXPECT(TIMEOUT, counter_add, db, T("n"), 1, WITH(.repeat = &id));
+        EXPECT(OK, get, db, T("n"), NULL);
+        assert_bytes(last->records[0].value, "11");
+        id.bytes[7] ^= 1; /* one of another certificate */
+        EXPECT(OUTCOME_UNKNOWN, put, db, T("late"), T(""), WITH(.repeat = &id));
+        id.bytes[7] ^= 1;
         id.bytes[1]--; /* and one of long ago */
     }
     EXPECT(OUTCOME_UNKNOWN, put, db, T("late"), T(""), WITH(.repeat = &id));
@@ -144,9 +162,13 @@ TEST(a_repeat_gets_the_first_answer)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        RUN(a_lease_lives_while_it_is_kept), RUN(a_lock_goes_in_order_and_fences),
-        RUN(who_closes_leaves_the_queue),    RUN(an_election_is_observed),
-        RUN(threads_lose_no_change),         RUN(a_repeat_gets_the_first_answer),
+        RUN(a_lease_lives_while_it_is_kept),
+        RUN(a_lock_goes_in_order_and_fences),
+        RUN(who_waits_learns_that_its_lease_has_ended),
+        RUN(who_closes_leaves_the_queue),
+        RUN(an_election_is_observed),
+        RUN(threads_lose_no_change),
+        RUN(a_repeat_gets_the_first_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
