@@ -1,9 +1,36 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
-    certificate.c check.c drill.c import.c keygen.c leave.c live_etcd.c member.c members.c newfile.c options.c
-    output.c pki.c rebuild.c recover.c remote.c restore.c restore_options.c restore_print.c
-    snapshot.c snapshot_print.c source.c status.c strongroom.c user.c verify.c wait.c)
+    auth.c certificate.c check.c completion.c drill.c export.c help.c import.c import_records.c
+    input.c invocation.c job.c keygen.c keys.c lease.c leave.c live_etcd.c loader.c lock.c manual.c
+    member.c members.c newfile.c options.c output.c pki.c profile.c progress.c rebuild.c records.c
+    recover.c remote.c remote_call.c restore.c restore_options.c restore_print.c role.c settings.c
+    snapshot.c snapshot_print.c source.c status.c strongroom.c text.c txn.c user.c verify.c wait.c
+    watch.c)
 target_link_libraries(strongroom PRIVATE
-    sr_client sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl)
+    strongroom_static sr_proto
+    sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl)
 set_target_properties(strongroom PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/client)
-install(TARGETS strongroom RUNTIME DESTINATION bin)
+include(GNUInstallDirs)
+install(TARGETS strongroom)
+
+# The command writes its own man pages and completion scripts, where it can run.
+if(NOT CMAKE_CROSSCOMPILING AND NOT STRONGROOM_SANITIZE)
+    set(share ${CMAKE_BINARY_DIR}/share)
+    add_custom_command(TARGET strongroom POST_BUILD
+        COMMAND ${CMAKE_COMMAND} -E rm -rf ${share}/man/man1
+        COMMAND ${CMAKE_COMMAND} -E make_directory ${share}/man/man1
+        COMMAND strongroom manual ${share}/man/man1
+        VERBATIM)
+    install(DIRECTORY ${share}/man/man1 TYPE MAN)
+    set(shells bash zsh fish)
+    set(scripts bash-completion/completions/strongroom zsh/site-functions/_strongroom
+        fish/vendor_completions.d/strongroom.fish)
+    foreach(shell script IN ZIP_LISTS shells scripts)
+        cmake_path(GET script PARENT_PATH folder)
+        add_custom_command(TARGET strongroom POST_BUILD
+            COMMAND ${CMAKE_COMMAND} -E make_directory ${share}/${folder}
+            COMMAND strongroom completion ${shell} > ${share}/${script}
+            VERBATIM)
+        install(FILES ${share}/${script} DESTINATION ${CMAKE_INSTALL_DATADIR}/${folder})
+    endforeach()
+endif()

@@ -8,6 +8,7 @@
 
 #include "client/cli/commands.h"
 #include "client/cli/options.h"
+#include "client/cli/output.h"
 #include "node/config/config.h"
 #include "node/datadir/place.h"
 #include "node/datadir/survivor.h"
@@ -22,8 +23,7 @@ static void print_help(void)
          "that it cuts off what a crash has left unfinished at the end of the log, as a start\n"
          "does.\n"
          "\n"
-         "  --config FILE  the node's configuration\n"
-         "  -h, --help");
+         "  --config FILE  the node's configuration\n" OUTPUT_HELP "  -h, --help");
 }
 
 static int check_node(const struct sr_config *config, struct sr_err *err)
@@ -33,14 +33,18 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
     sr_place_act_as_owner(config->data_dir, config->kek_file);
     int status = sr_survivor_open_in_place(config->data_dir, config->kek_file, &node, err);
     if (status == SR_OK) {
-        printf("log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",
-               node.log_state.first_index, node.log_state.last_index, node.last_term);
-        printf("state    entry %" PRIu64 ", revision %" PRId64 "\n", node.stored_index,
-               sr_store_revision(node.store));
+        output_result(NULL, "log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",
+                      node.log_state.first_index, node.log_state.last_index, node.last_term);
+        output_result(NULL, "state    entry %" PRIu64 ", revision %" PRId64 "\n", node.stored_index,
+                      sr_store_revision(node.store));
         status = node.stored_index == 0 ? SR_OK : sr_snapshot_scrub(node.store, &bytes, err);
     }
     if (status == SR_OK) {
-        printf("records  %" PRIu64 " bytes read, all authentic\n", bytes);
+        output_result(json_pack("{ss sI sI sI}", "type", "checked", "last_index",
+                                (json_int_t)node.log_state.last_index, "revision",
+                                (json_int_t)sr_store_revision(node.store), "bytes",
+                                (json_int_t)bytes),
+                      "records  %" PRIu64 " bytes read, all authentic\n", bytes);
     }
     sr_survivor_close(&node);
     return status;
@@ -49,6 +53,7 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
 static int parse_options(int argc, char **argv, const char **ret_path)
 {
     static const struct option options[] = {{"config", required_argument, NULL, 'c'},
+                                            OUTPUT_OPTIONS,
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     int option = 0;
@@ -77,12 +82,13 @@ int command_check(int argc, char **argv)
     struct sr_config *config = NULL;
     struct sr_err err = {0};
     if (sr_config_load(path, &config, &err) != SR_OK) {
-        fprintf(stderr, "strongroom check: %s\n", err.text);
-        return EXIT_USAGE;
+        return output_failure("strongroom check", EXIT_USAGE,
+                              "correct the configuration that --config names", "%s", err.text);
     }
     if (check_node(config, &err) != SR_OK) {
-        fprintf(stderr, "strongroom check: %s\n", err.text);
-        code = EXIT_FAILED;
+        code = output_failure(
+            "strongroom check", EXIT_FAILED,
+            "if the data is damaged, `strongroom rebuild` gets it from the others", "%s", err.text);
     }
     sr_config_free(config);
     return code;

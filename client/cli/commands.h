@@ -6,8 +6,50 @@
 #ifndef SR_CLIENT_CLI_COMMANDS_H
 #define SR_CLIENT_CLI_COMMANDS_H
 
-enum { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
+#include <sys/types.h>
 
+/* Scripts depend on these numbers. `strongroom --help` says what each means. */
+enum {
+    EXIT_DONE = 0,
+    EXIT_FAILED = 1,
+    EXIT_USAGE = 2,
+    EXIT_NOT_FOUND = 3,
+    EXIT_CONFLICT = 4,
+    EXIT_UNKNOWN = 5,
+    EXIT_LOST = 6,
+    EXIT_NO_ANSWER = 7,
+};
+
+/* All commands, and then one without a name. */
+extern const struct command {
+    const char *name;
+    int (*run)(int argc, char **argv);
+    const char *summary;
+} commands[];
+
+/* NULL: no command has this @name. */
+const struct command *command_find(const char *name);
+
+/* What the process began with. Its own files are for their owner alone. */
+extern mode_t callers_umask;
+
+int command_help(int argc, char **argv);
+int command_get(int argc, char **argv);
+int command_put(int argc, char **argv);
+int command_del(int argc, char **argv);
+int command_range(int argc, char **argv);
+int command_txn(int argc, char **argv);
+int command_watch(int argc, char **argv);
+int command_lease(int argc, char **argv);
+int command_lock(int argc, char **argv);
+int command_export(int argc, char **argv);
+int command_role(int argc, char **argv);
+int command_auth(int argc, char **argv);
+int command_profile(int argc, char **argv);
+int command_completion(int argc, char **argv);
+int command_manual(int argc, char **argv);
+/* `strongroom import FILE`, which shares its help with the import of an etcd. */
+int command_import_records(int argc, char **argv, void (*print_help)(void));
 int command_keygen(int argc, char **argv);
 int command_pki(int argc, char **argv);
 int command_member(int argc, char **argv);

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "client/cli/commands.h"
 #include "client/cli/options.h"
+#include "client/cli/output.h"
 #include "client/cli/source.h"
 #include "storage/backup/restore_test.h"
 
@@ -64,7 +65,7 @@ static void print_help(void)
         "  --no-proof               do not put the result beside the snapshot: then the right\n"
         "                           to read there is enough\n"
         "  --config FILE            take settings of the target from a node's configuration\n"
-        "%s  -h, --help\n",
+        "%s" OUTPUT_HELP "  -h, --help\n",
         source_help);
 }
 
@@ -98,6 +99,7 @@ static int parse_options(int argc, char **argv, struct drill *drill)
         {"config", required_argument, NULL, OPTION_CONFIG},
         {"work", required_argument, NULL, OPTION_WORK},
         {"no-proof", no_argument, NULL, OPTION_NO_PROOF},
+        OUTPUT_OPTIONS,
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0}};
     int option = 0;
@@ -165,22 +167,28 @@ static void catch_signals(void)
 static void print_result(const struct sr_restore_test_result *tested)
 {
     const Strongroom__Proof *said = &tested->said;
-    printf("snapshot       %" PRIu64 " of cluster %016" PRIx64 ", target %s\n", said->sequence,
-           said->cluster_id, said->target);
+    output_result(NULL, "snapshot       %" PRIu64 " of cluster %016" PRIx64 ", target %s\n",
+                  said->sequence, said->cluster_id, said->target);
     if (tested->fingerprint[0] != 0) {
-        printf("signed by      %s\n", tested->fingerprint);
+        output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", tested->fingerprint),
+                      "signed by      %s\n", tested->fingerprint);
     }
     if (!said->good) {
         return;
     }
-    printf("restored       %" PRIu64 " versions, up to revision %" PRId64 "\n", tested->versions,
-           said->revision);
-    printf("state hash     ");
+    output_result(json_pack("{ss so sI sI sI}", "type", "restored", "cluster",
+                            text_json_id(said->cluster_id), "snapshot", (json_int_t)said->sequence,
+                            "revision", (json_int_t)said->revision, "versions",
+                            (json_int_t)tested->versions),
+                  "restored       %" PRIu64 " versions, up to revision %" PRId64 "\n",
+                  tested->versions, said->revision);
+    output_result(NULL, "state hash     ");
     for (size_t i = 0; i < said->state_hash.len; i++) {
-        printf("%02x", said->state_hash.data[i]);
+        output_result(NULL, "%02x", said->state_hash.data[i]);
     }
-    printf(", as was signed\nfetched        %" PRIu64 " bytes; all of it took %.1f s\n",
-           said->bytes, (double)(said->ended_ms - said->begun_ms) / 1000);
+    output_result(NULL,
+                  ", as was signed\nfetched        %" PRIu64 " bytes; all of it took %.1f s\n",
+                  said->bytes, (double)(said->ended_ms - said->begun_ms) / 1000);
 }
 
 static int put_result(struct drill *drill, const struct sr_restore_test_result *tested)
@@ -195,7 +203,7 @@ static int put_result(struct drill *drill, const struct sr_restore_test_result *
     }
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_proof_name(tested->said.cluster_id, tested->said.sequence, name);
-    printf("result         %s\n", name);
+    output_result(NULL, "result         %s\n", name);
     return SR_OK;
 }
 
@@ -205,10 +213,13 @@ static int conclude(struct drill *drill, const struct sr_restore_test_result *te
     int status = put_result(drill, tested);
     (void)fflush(stdout);
     if (!tested->said.good) {
-        fprintf(stderr, "strongroom drill: IT CANNOT BE RESTORED: %s\n", tested->reason);
+        output_failure("strongroom drill", EXIT_FAILED,
+                       "ship a new snapshot with `strongroom snapshot now`, and drill again",
+                       "IT CANNOT BE RESTORED: %s", tested->reason);
     }
     if (status != SR_OK) {
-        fprintf(stderr, "strongroom drill: %s\n", drill->err.text);
+        output_failure("strongroom drill", EXIT_FAILED,
+                       "get the right to write there, or say --no-proof", "%s", drill->err.text);
     }
     return tested->said.good && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
 }
@@ -271,8 +282,8 @@ static int run_drill(struct drill *drill)
     if (status == SR_OK) {
         code = conclude(drill, tested);
     } else {
-        fprintf(stderr, "strongroom drill: %s%s\n",
-                atomic_load(&interrupted) ? "interrupted: " : "", drill->err.text);
+        output_failure("strongroom drill", code, NULL, "%s%s",
+                       atomic_load(&interrupted) ? "interrupted: " : "", drill->err.text);
     }
     sr_restore_test_result_close(tested);
     sr_target_close(drill->target);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * strongroom import: makes the first member of a new cluster out of a snapshot of etcd. See
- * docs/operations/from-etcd.md.
+ * docs/operations/from-etcd.md. The form that imports records is in import_records.c.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,9 +20,10 @@
 struct import {
     const char *config_path;
     const char *file; /* NULL: the snapshot comes from `etcd` */
-    struct sr_live_etcd etcd;
+    struct sr_remote etcd;
     int64_t etcd_revision; /* after the snapshot */
     bool without_digest;
+    bool with_leased;
     int64_t bump;
     struct sr_config *config;
     struct sr_place place; /* of data_dir */
@@ -31,39 +32,49 @@ struct import {
 
 static void print_help(void)
 {
-    puts(
-        "usage: strongroom import --from FILE --config FILE [OPTION]...\n"
-        "       strongroom import --endpoints URL,... --config FILE [OPTION]...\n"
-        "\n"
-        "Makes the first member of a new cluster out of a snapshot of etcd, with all keys, their\n"
-        "revisions and their history. Other members join it later. Stop who writes to etcd first.\n"
-        "\n"
-        "  --from FILE        of `etcdctl snapshot save`. It is in the clear: delete it "
-        "afterwards\n"
-        "  --endpoints URL,...\n"
-        "                     of an etcd that runs, tried in turn. The snapshot stays in memory\n"
-        "  --cacert FILE, --cert FILE, --key FILE\n"
-        "                     for that etcd, as etcdctl takes them\n"
-        "  --user NAME, --password-file FILE\n"
-        "                     who has the role root there, if authentication is on\n"
-        "  --timeout SECONDS  how long that etcd may be silent (default 30)\n"
-        "  --config FILE      the configuration of the new node. Its data_dir is made\n"
-        "  --skip-hash-check  take a file that `snapshot save` has not made, such as\n"
-        "                     member/snap/db of a stopped etcd\n"
-        "  --bump N           new revisions begin N later, and everything before is compacted:\n"
-        "                     for clients that have seen later revisions than the snapshot has\n"
-        "  -h, --help");
+    fputs("usage: strongroom import FILE [--with-leased] [OPTION]...\n"
+          "       strongroom import --from FILE --config FILE [OPTION]...\n"
+          "       strongroom import --endpoints URL,... --config FILE [OPTION]...\n"
+          "\n"
+          "The first form writes records into a cluster, in many transactions, and replaces those\n"
+          "with the same keys. FILE, or - for standard input, has a line for each, as\n"
+          "`strongroom export` prints them. All of a file is checked before anything is written.\n"
+          "\n"
+          "    {\"key\": \"person/1\", \"value\": \"Ann\"}\n"
+          "\n"
+          "With --config, it makes the first member of a new cluster out of a snapshot of etcd,\n"
+          "with all keys, their revisions and their history. Other members join it later. Stop\n"
+          "who writes to etcd first. Then --endpoints are those of an etcd that runs, tried in\n"
+          "turn, and the snapshot stays in memory. The certificates are for that etcd, --user has\n"
+          "the role root there, and --timeout is how long it may be silent (default 30). Neither\n"
+          "the environment nor a profile counts.\n"
+          "\n"
+          "  --with-leased        also write the records that had a lease. They never expire\n"
+          "  --from FILE          of `etcdctl snapshot save`. It is in the clear: delete it\n"
+          "                       afterwards\n"
+          "  --config FILE        the configuration of the new node. Its data_dir is made\n"
+          "  --skip-hash-check    take a file that `snapshot save` has not made, such as\n"
+          "                       member/snap/db of a stopped etcd\n"
+          "  --bump N             new revisions begin N later, and all before is compacted: for\n"
+          "                       clients that have seen later revisions than the snapshot "
+          "has\n" REMOTE_HELP,
+          stdout);
 }
 
 static void print_made(const struct import *import, const struct sr_from_etcd *made)
 {
-    printf("made %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n"
-           "  holds        %" PRIu64 " versions, up to revision %" PRId64 "\n"
-           "  goes on      at revision %" PRId64 "%s\n"
-           "start strongroomd with %s, look at the records, then let the others join\n",
-           import->config->data_dir, made->member_id, made->cluster_id, made->result.versions,
-           made->result.revision, made->result.final_revision,
-           import->bump > 0 ? ", all before it compacted" : "", import->config_path);
+    output_result(json_pack("{ss so so sI sI}", "type", "made", "member",
+                            text_json_id(made->member_id), "cluster",
+                            text_json_id(made->cluster_id), "versions",
+                            (json_int_t)made->result.versions, "revision",
+                            (json_int_t)made->result.final_revision),
+                  "made %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n"
+                  "  holds        %" PRIu64 " versions, up to revision %" PRId64 "\n"
+                  "  goes on      at revision %" PRId64 "%s\n"
+                  "start strongroomd with %s, look at the records, then let the others join\n",
+                  import->config->data_dir, made->member_id, made->cluster_id,
+                  made->result.versions, made->result.revision, made->result.final_revision,
+                  import->bump > 0 ? ", all before it compacted" : "", import->config_path);
     if (import->etcd_revision > made->result.revision) {
         fprintf(stderr,
                 "strongroom import: SOMEBODY STILL WRITES TO ETCD: it is at revision %" PRId64
@@ -137,8 +148,7 @@ static int parse_options(int argc, char **argv, struct import *import)
                                             {"from", required_argument, NULL, 'f'},
                                             {"skip-hash-check", no_argument, NULL, 's'},
                                             {"bump", required_argument, NULL, 'b'},
-                                            {"user", required_argument, NULL, 'u'},
-                                            {"password-file", required_argument, NULL, 'p'},
+                                            {"with-leased", no_argument, NULL, 'l'},
                                             REMOTE_OPTIONS,
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
@@ -148,22 +158,28 @@ static int parse_options(int argc, char **argv, struct import *import)
             fprintf(stderr, "strongroom import: --bump %s: this must be a whole number\n", optarg);
             return EXIT_USAGE;
         }
-        if (option == '?' ||
-            sr_remote_option(&import->etcd.options, option, optarg) == EXIT_USAGE) {
+        if (option == '?' || sr_remote_option(&import->etcd, option, optarg) == EXIT_USAGE) {
             return EXIT_USAGE;
         }
         import->config_path = option == 'c' ? optarg : import->config_path;
         import->file = option == 'f' ? optarg : import->file;
-        import->etcd.user = option == 'u' ? optarg : import->etcd.user;
-        import->etcd.password_file = option == 'p' ? optarg : import->etcd.password_file;
+        import->with_leased = import->with_leased || option == 'l';
         import->without_digest = import->without_digest || option == 's';
     }
-    if (optind < argc || import->config_path == NULL ||
-        (import->file == NULL) == (import->etcd.options.endpoints_text == NULL)) {
-        fputs("strongroom import: --config is needed, and either --from or --endpoints\n", stderr);
-        return EXIT_USAGE;
+    return EXIT_DONE;
+}
+
+static int check_options(const struct import *import, bool has_words)
+{
+    if (has_words || import->with_leased || import->etcd.profile != NULL ||
+        import->config_path == NULL ||
+        (import->file == NULL) == (import->etcd.settings[SETTING_ENDPOINTS] == NULL)) {
+        return output_failure("strongroom import", EXIT_USAGE, NULL,
+                              "name a FILE of records. For an etcd, --config is needed, and either "
+                              "--from or --endpoints");
     }
-    if ((import->etcd.user == NULL) != (import->etcd.password_file == NULL)) {
+    if ((import->etcd.settings[SETTING_USER] == NULL) !=
+        (import->etcd.settings[SETTING_PASSWORD_FILE] == NULL)) {
         fputs("strongroom import: --user and --password-file go together\n", stderr);
         return EXIT_USAGE;
     }
@@ -174,16 +190,22 @@ int command_import(int argc, char **argv)
 {
     static struct import import; /* large */
     int code = parse_options(argc, argv, &import);
+    if (code == EXIT_DONE && optind < argc && import.config_path == NULL && import.file == NULL) {
+        optind = 0;
+        return command_import_records(argc, argv, print_help);
+    }
+    code = code == EXIT_DONE ? check_options(&import, optind < argc) : code;
     if (code != EXIT_DONE) {
         return code;
     }
     if (sr_config_load(import.config_path, &import.config, &import.err) != SR_OK) {
-        fprintf(stderr, "strongroom import: %s\n", import.err.text);
-        return EXIT_USAGE;
+        return output_failure("strongroom import", EXIT_USAGE,
+                              "correct the configuration that --config names", "%s",
+                              import.err.text);
     }
     if (import_cluster(&import) != SR_OK) {
-        fprintf(stderr, "strongroom import: %s\n", import.err.text);
-        code = EXIT_FAILED;
+        code = output_failure("strongroom import", EXIT_FAILED,
+                              "remove that cause, and run it again", "%s", import.err.text);
     }
     sr_config_free(import.config);
     return code;

@@ -26,7 +26,7 @@ static int parse_options(int argc, char **argv, const char *help, bool may_force
                          struct arguments *arguments)
 {
     int option = 0;
-    while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
+    while ((option = options_read(argc, argv, "h", options)) != -1) {
         int code = sr_remote_option(&arguments->remote, option, optarg);
         if (option == 'h') {
             puts(help);
@@ -78,7 +78,8 @@ static int drain_member(struct arguments *arguments, struct sr_err *err)
                        &strongroom__v1__drain_response__descriptor, NULL, err) == NULL) {
         return EXIT_FAILED;
     }
-    printf("%s is draining\n", member_name(member));
+    output_result(member_change_json("draining", member_name(member), member->id),
+                  "%s is draining\n", member_name(member));
     return EXIT_DONE;
 }
 
@@ -104,7 +105,8 @@ static int move_leader(struct arguments *arguments, struct sr_err *err)
         return EXIT_FAILED;
     }
     if (leader == member) {
-        printf("%s leads already\n", member_name(member));
+        output_result(member_change_json("leads", member_name(member), member->id),
+                      "%s leads already\n", member_name(member));
         return EXIT_DONE;
     }
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
@@ -117,7 +119,8 @@ static int move_leader(struct arguments *arguments, struct sr_err *err)
                        err) == NULL) {
         return EXIT_FAILED;
     }
-    printf("%s leads\n", member_name(member));
+    output_result(member_change_json("leads", member_name(member), member->id), "%s leads\n",
+                  member_name(member));
     return EXIT_DONE;
 }
 
@@ -131,7 +134,7 @@ static int run_command(const char *command, struct arguments *arguments,
     if (code == EXIT_DONE) {
         code = body(arguments, &err);
         if (code != EXIT_DONE) {
-            fprintf(stderr, "%s: %s\n", command, err.text);
+            code = sr_remote_fail(&arguments->remote, &err);
         }
     }
     sr_remote_close(&arguments->remote);

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- *   log in ──► read ──► Snapshot ──► log in ──► read
+ *   read ──► Snapshot ──► read
  *
  * A member of etcd saves what it has, however far it is behind. A linearizable read lets it catch
- * up first. The second read shows whether somebody still writes; the first token may have ended by
- * then.
+ * up first. The second read shows whether somebody still writes.
  */
 #include "client/cli/live_etcd.h"
 
@@ -16,86 +15,47 @@
 
 #include "base/file.h"
 #include "base/secret.h"
-#include "proto/auth.pb-c.h"
+#include "client/cli/input.h"
 #include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 
 #define DEFAULT_TIMEOUT_MS 30000
-#define PASSWORD_BYTES     1024
 #define ANSWERS_BYTES_MAX  ((size_t)32 * 1024 * 1024)
 
 struct fetch {
-    const struct sr_live_etcd *etcd;
-    char *password;
-    struct sr_grpc_target target;
+    struct strongroom *client;
     struct sr_arena arena; /* holds the answers */
     int fd;
     uint64_t size;
     struct sr_err err;
 };
 
-static bool has_succeeded(struct fetch *fetch, const struct sr_grpc_answer *answer)
+/* Frees @result. */
+static bool has_succeeded(struct fetch *fetch, const struct strongroom_result *result)
 {
-    if (answer->code != SR_GRPC_OK && fetch->err.status == SR_OK) {
-        (void)sr_err_set(&fetch->err, SR_NETWORK, "%.400s", answer->message);
+    if (result->code != STRONGROOM_OK && result->code != STRONGROOM_END) {
+        (void)sr_err_set(&fetch->err, SR_NETWORK, "%.400s", result->message);
     }
-    return answer->code == SR_GRPC_OK;
-}
-
-/* NULL: it failed. */
-static void *ask_etcd(struct fetch *fetch, const char *path, const ProtobufCMessage *request,
-                      const ProtobufCMessageDescriptor *type)
-{
-    struct sr_buf packed = {0};
-    struct sr_grpc_answer answer;
-    (void)protobuf_c_message_pack(
-        request, sr_buf_extend(&packed, protobuf_c_message_get_packed_size(request)));
-    sr_grpc_call(&fetch->target, path, (struct sr_bytes){packed.data, packed.size}, &answer);
-    void *message = has_succeeded(fetch, &answer)
-                        ? sr_message_unpack(type, &fetch->arena, answer.body.data, answer.body.size,
-                                            &fetch->err)
-                        : NULL;
-    sr_buf_wipe(&packed);
-    sr_buf_wipe(&answer.body);
-    return message;
-}
-
-static bool log_in(struct fetch *fetch)
-{
-    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
-    request.name = fetch->etcd->user;
-    request.password = fetch->password;
-    fetch->target.token = NULL;
-    const Etcdserverpb__AuthenticateResponse *answer =
-        ask_etcd(fetch, "/etcdserverpb.Auth/Authenticate", &request.base,
-                 &etcdserverpb__authenticate_response__descriptor);
-    fetch->target.token = answer == NULL ? NULL : answer->token;
-    return answer != NULL;
+    strongroom_result_free(result);
+    return fetch->err.status == SR_OK;
 }
 
 static bool read_revision(struct fetch *fetch, int64_t *ret)
 {
-    if (fetch->etcd->user != NULL && !log_in(fetch)) {
-        return false;
-    }
-    uint8_t key = 0;
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = (ProtobufCBinaryData){1, &key};
-    request.count_only = true;
-    const Etcdserverpb__RangeResponse *answer = ask_etcd(
-        fetch, "/etcdserverpb.KV/Range", &request.base, &etcdserverpb__range_response__descriptor);
-    *ret = answer == NULL || answer->header == NULL ? 0 : answer->header->revision;
-    return answer != NULL;
+    const struct strongroom_result *result = NULL;
+    struct strongroom_options options = {.flags = STRONGROOM_COUNT_ONLY | STRONGROOM_FAIL_FAST,
+                                         .end = {"\0", 2}};
+    (void)strongroom_get(fetch->client, (struct strongroom_bytes){"", 1}, &options, &result);
+    *ret = result->revision;
+    return has_succeeded(fetch, result);
 }
 
-static bool take_piece(void *arg, struct sr_bytes message)
+static bool take_piece(struct fetch *fetch, struct strongroom_bytes message)
 {
-    struct fetch *fetch = arg;
-    fetch->target.token = NULL; /* it has been sent, and lies in the arena */
     sr_arena_reset(&fetch->arena);
     const Etcdserverpb__SnapshotResponse *piece =
         (const void *)sr_message_unpack(&etcdserverpb__snapshot_response__descriptor, &fetch->arena,
-                                        message.data, message.size, &fetch->err);
+                                        (const uint8_t *)message.data, message.size, &fetch->err);
     if (piece == NULL) {
         return false;
     }
@@ -114,34 +74,42 @@ static bool fetch_snapshot(struct fetch *fetch)
         (void)sr_err_errno(&fetch->err, SR_IO, errno, "create a file in memory");
         return false;
     }
-    struct sr_grpc_answer answer;
-    sr_grpc_stream(&fetch->target, "/etcdserverpb.Maintenance/Snapshot", (struct sr_bytes){0},
-                   take_piece, fetch, &answer);
-    return has_succeeded(fetch, &answer);
+    const struct strongroom_result *result = NULL;
+    struct strongroom_stream *stream = NULL;
+    struct strongroom_options options = {.flags = STRONGROOM_FAIL_FAST};
+    bool has_more =
+        strongroom_call_stream(fetch->client, "/etcdserverpb.Maintenance/Snapshot",
+                               strongroom_text(""), &stream, &options, &result) == STRONGROOM_OK;
+    while (has_more) {
+        strongroom_result_free(result);
+        has_more = strongroom_next(stream, &options, &result) == STRONGROOM_OK &&
+                   take_piece(fetch, result->packed);
+    }
+    strongroom_stream_close(stream);
+    return has_succeeded(fetch, result);
 }
 
 /* Returns the file, or -1. As for etcdctl, host:port means TLS if there is a file for it. */
-static int fetch_from(const struct sr_live_etcd *etcd, const char *endpoint, char *password,
+static int fetch_from(const struct sr_remote *etcd, const char *endpoint, const char *password,
                       int64_t *ret_revision)
 {
-    const struct sr_remote *options = &etcd->options;
-    const char *scheme =
-        options->ca != NULL || options->certificate != NULL ? "https://" : "http://";
+    struct strongroom_config config = sr_remote_config(etcd);
+    const char *scheme = config.ca != NULL || config.certificate != NULL ? "https://" : "http://";
     char url[512];
     snprintf(url, sizeof(url), "%s%.*s", strstr(endpoint, "://") == NULL ? scheme : "",
              (int)strlen(endpoint) - (endpoint[strlen(endpoint) - 1] == '/'), endpoint);
-    struct fetch fetch = {.etcd = etcd, .fd = -1};
-    fetch.password = password;
-    fetch.target = (struct sr_grpc_target){
-        .endpoint = url,
-        .ca = options->ca,
-        .certificate = options->certificate,
-        .private_key = options->private_key,
-        .timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : DEFAULT_TIMEOUT_MS,
-        .is_etcd = true};
+    config.endpoints = url;
+    config.only_endpoints = true;
+    config.password = config.user != NULL ? password : NULL;
+    config.timeout_ms = config.timeout_ms != 0 ? config.timeout_ms : DEFAULT_TIMEOUT_MS;
+    config.silence_ms = config.timeout_ms;
+    struct fetch fetch = {.fd = -1};
+    const struct strongroom_result *opened = NULL;
+    (void)strongroom_open(&config, &fetch.client, &opened);
     sr_arena_init(&fetch.arena, ANSWERS_BYTES_MAX);
-    bool is_whole = read_revision(&fetch, ret_revision) && fetch_snapshot(&fetch) &&
-                    read_revision(&fetch, ret_revision);
+    bool is_whole = has_succeeded(&fetch, opened) && read_revision(&fetch, ret_revision) &&
+                    fetch_snapshot(&fetch) && read_revision(&fetch, ret_revision);
+    strongroom_close(fetch.client);
     sr_arena_close(&fetch.arena);
     if (is_whole) {
         return fetch.fd;
@@ -153,25 +121,15 @@ static int fetch_from(const struct sr_live_etcd *etcd, const char *endpoint, cha
     return -1;
 }
 
-static int read_password(const char *path, char password[PASSWORD_BYTES], struct sr_err *err)
-{
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return sr_err_errno(err, SR_IO, errno, "--password-file: open %s", path);
-    }
-    (void)setvbuf(file, NULL, _IONBF, 0); /* no copy is left behind */
-    bool has_line = fgets(password, PASSWORD_BYTES, file) != NULL;
-    (void)fclose(file);
-    password[strcspn(password, "\r\n")] = 0;
-    return has_line ? SR_OK : sr_err_set(err, SR_INVALID, "--password-file: %s is empty", path);
-}
-
-int sr_live_etcd_fetch(const struct sr_live_etcd *etcd, int *ret_fd, int64_t *ret_revision,
+int sr_live_etcd_fetch(const struct sr_remote *etcd, int *ret_fd, int64_t *ret_revision,
                        struct sr_err *err)
 {
-    char *password = sr_secret_alloc(PASSWORD_BYTES);
-    int status = etcd->user == NULL ? SR_OK : read_password(etcd->password_file, password, err);
-    char *list = sr_strdup(etcd->options.endpoints_text);
+    char *password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
+    const char *path = etcd->settings[SETTING_PASSWORD_FILE];
+    int status = path == NULL || input_password(path, NULL, "", password, err) == SR_OK
+                     ? SR_OK
+                     : sr_err_prefix(err, "--password-file");
+    char *list = sr_strdup(etcd->settings[SETTING_ENDPOINTS]);
     char *rest = NULL;
     *ret_fd = -1;
     for (const char *endpoint = strtok_r(list, ",", &rest);
@@ -180,7 +138,7 @@ int sr_live_etcd_fetch(const struct sr_live_etcd *etcd, int *ret_fd, int64_t *re
         *ret_fd = fetch_from(etcd, endpoint, password, ret_revision);
     }
     sr_free(list);
-    sr_secret_free(password, PASSWORD_BYTES);
+    sr_secret_free(password, INPUT_PASSWORD_BYTES);
     return status == SR_OK && *ret_fd < 0
                ? sr_err_set(err, SR_NETWORK, "no endpoint gave a snapshot")
                : status;

@@ -14,11 +14,12 @@
 #include "client/cli/newfile.h"
 #include "client/cli/options.h"
 
+#define TOKEN_BYTES_MAX 2048
 #define CLIENT_URLS_MAX 16
 
 static void print_help(void)
 {
-    puts("usage: strongroom member list [--json] [OPTION]...\n"
+    puts("usage: strongroom member list [OPTION]...\n"
          "       strongroom member add NAME --zone ZONE --peer-address HOST:PORT\n"
          "                             [--client-url URL]... [--learner] [--token-file FILE]\n"
          "                             [--force] [OPTION]...\n"
@@ -41,8 +42,7 @@ static void print_help(void)
          "  --learner            the node stays a learner until `member promote`\n"
          "  --token-file FILE    write the token to the new FILE with mode 0600, and do not\n"
          "                       print it\n"
-         "  --force              make the change all the same; this is logged\n"
-         "  --json               (list) print JSON for programs\n" REMOTE_HELP);
+         "  --force              make the change all the same; this is logged\n" REMOTE_HELP);
 }
 
 struct arguments {
@@ -55,19 +55,16 @@ struct arguments {
     const char *token_file;
     bool learner;
     bool force;
-    bool json;
 };
 
 static int report_failure(const struct arguments *arguments, const struct sr_err *err)
 {
-    fprintf(stderr, "%s: %s\n", arguments->remote.command, err->text);
-    return EXIT_FAILED;
+    return sr_remote_fail(&arguments->remote, err);
 }
 
 static int report_misuse(const struct arguments *arguments, const char *what)
 {
-    fprintf(stderr, "%s: %s; --help has more\n", arguments->remote.command, what);
-    return EXIT_USAGE;
+    return output_failure(arguments->remote.command, EXIT_USAGE, NULL, "%s", what);
 }
 
 /* ---- list ---- */
@@ -79,7 +76,7 @@ static int list_members(struct arguments *arguments)
     if (members == NULL) {
         return report_failure(arguments, &err);
     }
-    if (arguments->json) {
+    if (output_is_json()) {
         members_print_json(members);
     } else {
         members_print_table(members);
@@ -103,16 +100,16 @@ static int check_token_file(const struct arguments *arguments, struct sr_err *er
 static int keep_token(const struct arguments *arguments, const char *token, struct sr_err *err)
 {
     if (arguments->token_file == NULL) {
-        printf("token  %s\n", token);
+        output_result(NULL, "token  %s\n", token);
         return SR_OK;
     }
-    char line[SR_GRPC_MESSAGE_MAX];
-    int size = snprintf(line, sizeof(line), "%s\n", token);
+    char line[TOKEN_BYTES_MAX];
+    int size = snprintf(line, sizeof(line), "%.*s\n", TOKEN_BYTES_MAX - 2, token);
     remove(arguments->token_file);
     int status = sr_newfile_write(arguments->token_file, 0600, line, (size_t)size, err);
     explicit_bzero(line, sizeof(line));
     if (status == SR_OK) {
-        printf("token  in %s\n", arguments->token_file);
+        output_result(NULL, "token  in %s\n", arguments->token_file);
     }
     return status;
 }
@@ -153,8 +150,12 @@ static int add_member(struct arguments *arguments)
         }
         return report_failure(arguments, &err);
     }
-    printf("added  %s (%" PRIx64 "), zone %s, %s\n", response->member->name, response->member->id,
-           response->member->zone, response->member->peer_address);
+    json_t *added = member_change_json("added", response->member->name, response->member->id);
+    if (arguments->token_file == NULL) {
+        json_object_set_new(added, "token", json_string(response->token));
+    }
+    output_result(added, "added  %s (%" PRIx64 "), zone %s, %s\n", response->member->name,
+                  response->member->id, response->member->zone, response->member->peer_address);
     return keep_token(arguments, response->token, &err) == SR_OK ? EXIT_DONE
                                                                  : report_failure(arguments, &err);
 }
@@ -176,7 +177,8 @@ static int call_change(struct arguments *arguments, const char *method,
         NULL) {
         return report_failure(arguments, &err);
     }
-    printf("%s  %s (%" PRIx64 ")\n", done, member_name(member), member->id);
+    output_result(member_change_json(done, member_name(member), member->id),
+                  "%s  %s (%" PRIx64 ")\n", done, member_name(member), member->id);
     return EXIT_DONE;
 }
 
@@ -238,7 +240,7 @@ static const struct subcommand {
     bool takes_member;
     int (*run)(struct arguments *arguments);
 } subcommands[] = {
-    {"list", "strongroom member list", "j", false, list_members},
+    {"list", "strongroom member list", "", false, list_members},
     {"add", "strongroom member add", "zpultf", true, add_member},
     {"remove", "strongroom member remove", "f", true, remove_member},
     {"update", "strongroom member update", "pf", true, update_member},
@@ -270,9 +272,6 @@ static int take_option(struct arguments *arguments, int option, char *value)
     case 'f':
         arguments->force = true;
         return EXIT_DONE;
-    case 'j':
-        arguments->json = true;
-        return EXIT_DONE;
     default:
         return EXIT_USAGE; /* getopt has told what is wrong */
     }
@@ -287,7 +286,6 @@ static int parse_options(int argc, char **argv, const struct subcommand *subcomm
                                             {"token-file", required_argument, NULL, 't'},
                                             {"learner", no_argument, NULL, 'l'},
                                             {"force", no_argument, NULL, 'f'},
-                                            {"json", no_argument, NULL, 'j'},
                                             {"help", no_argument, NULL, 'h'},
                                             REMOTE_OPTIONS,
                                             {NULL, 0, NULL, 0}};

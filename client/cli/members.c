@@ -18,7 +18,7 @@
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
 {
     Strongroom__V1__MemberStatusRequest request = STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
-    return (const Members *)sr_remote_call(remote, "MemberStatus", REMOTE_REPEATABLE, &request.base,
+    return (const Members *)sr_remote_call(remote, "MemberStatus", REMOTE_READ, &request.base,
                                            &strongroom__v1__member_status_response__descriptor,
                                            NULL, err);
 }
@@ -103,13 +103,19 @@ int members_remove(struct sr_remote *remote, const Member *member, bool force, s
     Strongroom__V1__MemberRemoveRequest request = STRONGROOM__V1__MEMBER_REMOVE_REQUEST__INIT;
     request.id = member->id;
     request.force = force;
-    if (sr_remote_call(remote, "MemberRemove", REMOTE_REPEATABLE, &request.base,
+    if (sr_remote_call(remote, "MemberRemove", REMOTE_IDEMPOTENT, &request.base,
                        &strongroom__v1__member_remove_response__descriptor, &code, err) == NULL &&
         code != SR_GRPC_NOT_FOUND) {
         return err->status;
     }
-    printf("removed  %s (%" PRIx64 ")\n", member_name(member), member->id);
+    output_result(member_change_json("removed", member_name(member), member->id),
+                  "removed  %s (%" PRIx64 ")\n", member_name(member), member->id);
     return SR_OK;
+}
+
+json_t *member_change_json(const char *done, const char *name, uint64_t id)
+{
+    return json_pack("{ss ss so}", "done", done, "name", name, "id", text_json_id(id));
 }
 
 const char *member_name(const Member *member)

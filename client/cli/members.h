@@ -36,5 +36,7 @@ void members_print_table(const Members *members);
 void members_print_json(const Members *members);
 /* Print facts about the cluster, one on each line. */
 void members_print_summary(const Members *members);
+/* A new object that tells programs what was @done to a member. */
+json_t *member_change_json(const char *done, const char *name, uint64_t id);
 
 #endif

@@ -8,13 +8,56 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "client/cli/commands.h"
 
 #define GAP 2 /* between columns */
 
+/* ---- Who reads ---- */
+
+static bool is_json;
+
+bool output_choose(const char *format)
+{
+    is_json = strcmp(format, "json") == 0;
+    return is_json || strcmp(format, "text") == 0;
+}
+
+bool output_is_json(void)
+{
+    return is_json;
+}
+
+bool output_is_terminal(void)
+{
+    static int known = -1; /* it is asked for each record */
+    known = known < 0 ? isatty(STDOUT_FILENO) : known;
+    return known == 1;
+}
+
+void output_colour(FILE *stream, enum output_colour colour)
+{
+    static const int codes[] = {
+        [OUTPUT_BOLD] = 1, [OUTPUT_RED] = 31, [OUTPUT_GREEN] = 32, [OUTPUT_CYAN] = 36};
+    if (stream == stdout ? !output_is_terminal() : !isatty(fileno(stream))) {
+        return;
+    }
+    const char *unwanted = getenv("NO_COLOR");
+    const char *kind = getenv("TERM");
+    if ((unwanted == NULL || *unwanted == 0) && kind != NULL && strcmp(kind, "dumb") != 0) {
+        fprintf(stream, "\033[%dm", codes[colour]);
+    }
+}
+
 /* ---- Tables ---- */
+
+struct output_cell {
+    struct sr_buf text;
+    size_t width;
+};
 
 void output_table_open(struct output_table *table, const char *const *titles, size_t columns)
 {
@@ -30,40 +73,63 @@ void output_table_row(struct output_table *table)
 {
     size_t used = table->rows * table->columns;
     table->cells = sr_realloc(table->cells, (used + table->columns) * sizeof(*table->cells));
-    memset(table->cells[used], 0, table->columns * sizeof(*table->cells));
+    memset(&table->cells[used], 0, table->columns * sizeof(*table->cells));
     table->rows++;
+}
+
+static struct output_cell *last_cell(struct output_table *table, size_t column)
+{
+    sr_check(table->rows > 0 && column < table->columns);
+    return &table->cells[(table->rows - 1) * table->columns + column];
+}
+
+void output_table_add(struct output_table *table, size_t column, struct strongroom_bytes bytes)
+{
+    struct output_cell *cell = last_cell(table, column);
+    cell->width += text_escape(bytes, false, &cell->text);
 }
 
 void output_table_set(struct output_table *table, size_t column, const char *format, ...)
 {
-    sr_check(table->rows > 0 && column < table->columns);
-    char *cell = table->cells[(table->rows - 1) * table->columns + column];
+    struct output_cell *cell = last_cell(table, column);
+    char text[OUTPUT_CELL_BYTES];
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(cell, OUTPUT_CELL_BYTES, format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
+    sr_buf_clear(&cell->text);
+    cell->width = text_escape(strongroom_text(text), false, &cell->text);
 }
 
 void output_table_close(struct output_table *table)
 {
     size_t widths[OUTPUT_COLUMNS_MAX] = {0};
     for (size_t i = 0; i < table->rows * table->columns; i++) {
-        size_t width = strlen(table->cells[i]);
-        if (width > widths[i % table->columns]) {
-            widths[i % table->columns] = width;
+        if (table->cells[i].width > widths[i % table->columns]) {
+            widths[i % table->columns] = table->cells[i].width;
         }
     }
     for (size_t i = 0; i < table->rows * table->columns; i++) {
+        struct output_cell *cell = &table->cells[i];
         size_t column = i % table->columns;
-        if (column + 1 == table->columns) {
-            printf("%s\n", table->cells[i]);
-        } else {
-            printf("%-*s", (int)(widths[column] + GAP), table->cells[i]);
+        sr_buf_append_u8(&cell->text, 0);
+        if (i < table->columns || column == 0) {
+            output_colour(stdout, i < table->columns ? OUTPUT_BOLD : OUTPUT_CYAN);
         }
+        fputs((const char *)cell->text.data, stdout);
+        output_colour(stdout, OUTPUT_PLAIN);
+        if (column + 1 == table->columns) {
+            putchar('\n');
+        } else {
+            printf("%*s", (int)(widths[column] - cell->width + GAP), "");
+        }
+        sr_buf_close(&cell->text);
     }
     sr_free(table->cells);
     *table = (struct output_table){0};
 }
+
+/* ---- Results ---- */
 
 void output_json_id(struct sr_json *json, const char *name, uint64_t id)
 {
@@ -77,4 +143,87 @@ void output_json_put(struct sr_json *json)
     sr_buf_append_u8(json->out, '\n');
     (void)fwrite(json->out->data, 1, json->out->size, stdout);
     sr_buf_close(json->out);
+}
+
+void output_object_to(FILE *out, json_t *object)
+{
+    /* Beyond ASCII there are control characters, too. */
+    bool is_shown = out == stderr || (out == stdout && output_is_terminal());
+    json_dumpf(object, out, JSON_COMPACT | (is_shown ? JSON_ENSURE_ASCII : 0));
+    fputs("\n", out);
+    json_decref(object);
+}
+
+void output_object(json_t *object)
+{
+    output_object_to(stdout, object);
+}
+
+void output_result(json_t *object, const char *format, ...)
+{
+    if (!is_json) {
+        va_list arguments;
+        va_start(arguments, format);
+        vprintf(format, arguments);
+        va_end(arguments);
+        json_decref(object);
+    } else if (object != NULL) {
+        output_object(object);
+    }
+}
+
+/* ---- Failures ---- */
+
+int output_failure(const char *command, int exit_code, const char *advice, const char *format, ...)
+{
+    char text[2 * SR_ERR_TEXT_MAX];
+    char help[96];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    snprintf(help, sizeof(help), "see `%s --help`", command);
+    advice = advice != NULL ? advice : help;
+    struct sr_buf safe = {0}; /* a server may have chosen the words */
+    text_escape(strongroom_text(text), false, &safe);
+    sr_buf_append_u8(&safe, 0);
+    (void)fflush(stdout);
+    if (is_json) {
+        output_object_to(stderr, json_pack("{ss si ss}", "error", safe.data, "exit_code", exit_code,
+                                           "next", advice));
+    } else {
+        output_colour(stderr, OUTPUT_RED);
+        fprintf(stderr, "%s:", command);
+        output_colour(stderr, OUTPUT_PLAIN);
+        fprintf(stderr, " %s\nnext: %s\n", (const char *)safe.data, advice);
+    }
+    sr_buf_close(&safe);
+    return exit_code;
+}
+
+static int exit_code_of(enum strongroom_code code)
+{
+    switch (code) {
+    case STRONGROOM_INVALID:
+        return EXIT_USAGE;
+    case STRONGROOM_NOT_FOUND:
+        return EXIT_NOT_FOUND;
+    case STRONGROOM_OUTCOME_UNKNOWN:
+        return EXIT_UNKNOWN;
+    case STRONGROOM_EXPIRED:
+        return EXIT_LOST;
+    case STRONGROOM_ANSWER_LOST:
+        return EXIT_NO_ANSWER;
+    default:
+        return EXIT_FAILED;
+    }
+}
+
+int output_failed_call(const char *command, const struct strongroom_result *result,
+                       const char *advice)
+{
+    return output_failure(command, exit_code_of(result->code), advice, "%s%s%s%s", result->endpoint,
+                          *result->endpoint != 0 ? ": " : "", result->message,
+                          result->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)"
+                                                                     : "");
 }

@@ -97,7 +97,8 @@ static int move_aside(struct rebuild *rebuild)
     char aside[PATH_MAX];
     int status = sr_place_clear(&rebuild->place, aside, &rebuild->err);
     if (status == SR_OK && aside[0] != 0) {
-        printf("moved    %s to %s\n", rebuild->place.path, aside);
+        output_result(json_pack("{ss ss}", "done", "moved", "to", aside), "moved    %s to %s\n",
+                      rebuild->place.path, aside);
     }
     return status;
 }
@@ -179,8 +180,9 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
         sr_err_prefix(&rebuild->err, "add the new member");
         return NULL;
     }
-    printf("added    %s (%" PRIx64 "), zone %s, %s\n", response->member->name, response->member->id,
-           response->member->zone, response->member->peer_address);
+    output_result(member_change_json("added", response->member->name, response->member->id),
+                  "added    %s (%" PRIx64 "), zone %s, %s\n", response->member->name,
+                  response->member->id, response->member->zone, response->member->peer_address);
     return response;
 }
 
@@ -235,13 +237,13 @@ static void take_from_config(struct rebuild *rebuild)
 {
     struct sr_remote *remote = &rebuild->remote;
     const struct sr_config *config = rebuild->config;
-    if (getenv("STRONGROOM_CACERT") == NULL && remote->ca == NULL) {
-        remote->ca = config->client.tls.ca;
+    if (getenv("STRONGROOM_CACERT") == NULL && remote->settings[SETTING_CA] == NULL) {
+        remote->settings[SETTING_CA] = config->client.tls.ca;
     }
     if (getenv("STRONGROOM_CERT") == NULL && getenv("STRONGROOM_KEY") == NULL &&
-        remote->certificate == NULL && remote->private_key == NULL) {
-        remote->certificate = config->client.tls.certificate;
-        remote->private_key = config->client.tls.private_key;
+        remote->settings[SETTING_CERTIFICATE] == NULL && remote->settings[SETTING_KEY] == NULL) {
+        remote->settings[SETTING_CERTIFICATE] = config->client.tls.certificate;
+        remote->settings[SETTING_KEY] = config->client.tls.private_key;
     }
     size_t used = 0;
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
@@ -254,8 +256,9 @@ static void take_from_config(struct rebuild *rebuild)
             }
         }
     }
-    if (getenv("STRONGROOM_ENDPOINTS") == NULL && remote->endpoints_text == NULL && used > 0) {
-        remote->endpoints_text = rebuild->endpoints;
+    if (getenv("STRONGROOM_ENDPOINTS") == NULL && remote->settings[SETTING_ENDPOINTS] == NULL &&
+        used > 0) {
+        remote->settings[SETTING_ENDPOINTS] = rebuild->endpoints;
     }
 }
 
@@ -268,7 +271,7 @@ static int parse_options(int argc, char **argv, struct rebuild *rebuild)
                                             REMOTE_OPTIONS,
                                             {NULL, 0, NULL, 0}};
     int option = 0;
-    while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1) {
+    while ((option = options_read(argc, argv, "c:h", options)) != -1) {
         int code = sr_remote_option(&rebuild->remote, option, optarg);
         if (option == 'h') {
             print_help();
@@ -295,19 +298,23 @@ int command_rebuild(int argc, char **argv)
         return code < 0 ? EXIT_DONE : code;
     }
     if (sr_config_load(rebuild.config_path, &rebuild.config, &rebuild.err) != SR_OK) {
-        fprintf(stderr, "strongroom rebuild: %s\n", rebuild.err.text);
-        return EXIT_USAGE;
+        return output_failure("strongroom rebuild", EXIT_USAGE,
+                              "correct the configuration that --config names", "%s",
+                              rebuild.err.text);
     }
     rebuild.self = sr_config_self(rebuild.config);
-    take_from_config(&rebuild);
+    if (rebuild.remote.profile == NULL || *rebuild.remote.profile == 0) {
+        rebuild.remote.profile = ""; /* the current one may be of another cluster than this node */
+        take_from_config(&rebuild);
+    }
     code = sr_remote_open(&rebuild.remote, "strongroom rebuild");
     if (code == EXIT_DONE && rebuild_node(&rebuild) != SR_OK) {
-        fprintf(stderr, "strongroom rebuild: %s\n", rebuild.err.text);
-        code = EXIT_FAILED;
+        code = sr_remote_fail(&rebuild.remote, &rebuild.err);
     }
     if (code == EXIT_DONE) {
-        printf("start strongroomd now: it fetches everything from the others, and votes once it "
-               "has caught up\n");
+        output_result(
+            NULL, "start strongroomd now: it fetches everything from the others, and votes once it "
+                  "has caught up\n");
     }
     sr_remote_close(&rebuild.remote);
     sr_config_free(rebuild.config);

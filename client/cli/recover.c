@@ -18,6 +18,7 @@
 #include "base/tree.h"
 #include "client/cli/commands.h"
 #include "client/cli/options.h"
+#include "client/cli/output.h"
 #include "node/datadir/from_survivor.h"
 #include "node/datadir/place.h"
 
@@ -51,8 +52,7 @@ static void print_help(void)
          "  --report                 only print what they have\n"
          "  --i-know-they-are-gone   go on although a member of the old cluster seems to be\n"
          "                           alive. If one is, there will be two clusters with different\n"
-         "                           data\n"
-         "  -h, --help");
+         "                           data\n" OUTPUT_HELP "  -h, --help");
 }
 
 /* ---- What the survivors have ---- */
@@ -71,34 +71,41 @@ static const char *date_text(uint64_t ms, char out[64])
 static void print_survivor(const struct sr_survivor *survivor)
 {
     char date[64];
-    printf("%s\n", survivor->dir);
-    printf("  member        %016" PRIx64 " of cluster %016" PRIx64 "\n", survivor->member_id,
-           survivor->cluster_id);
-    printf("  log           up to entry %" PRIu64 " of term %" PRIu64 "\n",
-           survivor->log_state.last_index, survivor->last_term);
-    printf("  state         up to entry %" PRIu64 ", revision %" PRId64 "\n",
-           survivor->stored_index, sr_store_revision(survivor->store));
-    printf("  last write    %s\n", date_text(survivor->written_ms, date));
-    printf("  last change   %s\n", date_text(survivor->changed_ms, date));
+    output_result(json_pack("{ss ss so sI sI}", "type", "survivor", "dir", survivor->dir, "member",
+                            text_json_id(survivor->member_id), "last_index",
+                            (json_int_t)survivor->log_state.last_index, "last_term",
+                            (json_int_t)survivor->last_term),
+                  "%s\n", survivor->dir);
+    output_result(NULL, "  member        %016" PRIx64 " of cluster %016" PRIx64 "\n",
+                  survivor->member_id, survivor->cluster_id);
+    output_result(NULL, "  log           up to entry %" PRIu64 " of term %" PRIu64 "\n",
+                  survivor->log_state.last_index, survivor->last_term);
+    output_result(NULL, "  state         up to entry %" PRIu64 ", revision %" PRId64 "\n",
+                  survivor->stored_index, sr_store_revision(survivor->store));
+    output_result(NULL, "  last write    %s\n", date_text(survivor->written_ms, date));
+    output_result(NULL, "  last change   %s\n", date_text(survivor->changed_ms, date));
     if (survivor->log_state.dropped_bytes > 0) {
-        printf("  torn tail     %" PRIu64 " bytes that were never synced\n",
-               survivor->log_state.dropped_bytes);
+        output_result(NULL, "  torn tail     %" PRIu64 " bytes that were never synced\n",
+                      survivor->log_state.dropped_bytes);
     }
 }
 
 static void print_verdict(const struct recover *recover, const struct sr_survivor *best)
 {
     char date[64];
-    printf("\nmost is in %s: entry %" PRIu64 " of term %" PRIu64 "\n", best->dir,
-           best->log_state.last_index, best->last_term);
-    printf("may be lost: writes that were acknowledged after that entry%s%s%s, if only members\n"
-           "that are not named here had them. A member that was cut off before the end may lack\n"
-           "more than the others.\n",
-           best->written_ms == 0 ? "" : " (",
-           best->written_ms == 0 ? "" : date_text(best->written_ms, date),
-           best->written_ms == 0 ? "" : ")");
+    output_result(json_pack("{ss ss}", "type", "best", "dir", best->dir),
+                  "\nmost is in %s: entry %" PRIu64 " of term %" PRIu64 "\n", best->dir,
+                  best->log_state.last_index, best->last_term);
+    output_result(
+        NULL,
+        "may be lost: writes that were acknowledged after that entry%s%s%s, if only members\n"
+        "that are not named here had them. A member that was cut off before the end may lack\n"
+        "more than the others.\n",
+        best->written_ms == 0 ? "" : " (",
+        best->written_ms == 0 ? "" : date_text(best->written_ms, date),
+        best->written_ms == 0 ? "" : ")");
     if (recover->opened == 1) {
-        puts("Only one survivor is named: name every directory that is left.");
+        output_result(NULL, "Only one survivor is named: name every directory that is left.\n");
     }
 }
 
@@ -166,11 +173,14 @@ static int make_cluster(struct recover *recover)
     if (status != SR_OK) {
         return status;
     }
-    printf("\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64 ", entry %" PRIu64
-           ", revision %" PRId64 "\n"
-           "start strongroomd with %s, look at the records, then add members\n",
-           recover->config->data_dir, made.member_id, made.cluster_id, made.index, made.revision,
-           recover->config_path);
+    output_result(json_pack("{ss so so sI}", "type", "made", "member", text_json_id(made.member_id),
+                            "cluster", text_json_id(made.cluster_id), "revision",
+                            (json_int_t)made.revision),
+                  "\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64
+                  ", entry %" PRIu64 ", revision %" PRId64 "\n"
+                  "start strongroomd with %s, look at the records, then add members\n",
+                  recover->config->data_dir, made.member_id, made.cluster_id, made.index,
+                  made.revision, recover->config_path);
     return SR_OK;
 }
 
@@ -221,10 +231,13 @@ static int add_survivor(struct recover *recover, char *text)
 
 static int parse_options(int argc, char **argv, struct recover *recover)
 {
-    static const struct option options[] = {
-        {"config", required_argument, NULL, 'c'}, {"survivor", required_argument, NULL, 's'},
-        {"report", no_argument, NULL, 'r'},       {"i-know-they-are-gone", no_argument, NULL, 'g'},
-        {"help", no_argument, NULL, 'h'},         {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
+                                            {"survivor", required_argument, NULL, 's'},
+                                            {"report", no_argument, NULL, 'r'},
+                                            {"i-know-they-are-gone", no_argument, NULL, 'g'},
+                                            OUTPUT_OPTIONS,
+                                            {"help", no_argument, NULL, 'h'},
+                                            {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         if (option == '?' || (option == 's' && add_survivor(recover, optarg) != EXIT_DONE)) {
@@ -250,12 +263,13 @@ int command_recover(int argc, char **argv)
         return code;
     }
     if (sr_config_load(recover.config_path, &recover.config, &recover.err) != SR_OK) {
-        fprintf(stderr, "strongroom recover: %s\n", recover.err.text);
-        return EXIT_USAGE;
+        return output_failure("strongroom recover", EXIT_USAGE,
+                              "correct the configuration that --config names", "%s",
+                              recover.err.text);
     }
     if (recover_cluster(&recover) != SR_OK) {
-        fprintf(stderr, "strongroom recover: %s\n", recover.err.text);
-        code = EXIT_FAILED;
+        code = output_failure("strongroom recover", EXIT_FAILED,
+                              "remove that cause, and run it again", "%s", recover.err.text);
     }
     sr_config_free(recover.config);
     return code;

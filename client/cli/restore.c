@@ -17,6 +17,7 @@
 
 #include "base/tree.h"
 #include "client/cli/commands.h"
+#include "client/cli/output.h"
 #include "client/cli/restore_internal.h"
 #include "client/cli/restore_print.h"
 #include "client/cli/source.h"
@@ -156,29 +157,38 @@ static void clear_fetched(const struct restore *restore, const struct sr_fetch *
 static void print_made(const struct restore *restore, const struct sr_restored *made)
 {
     const struct sr_staged_result *staged = &made->result.staged;
-    printf("\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n",
-           restore->config->data_dir, made->member_id, made->cluster_id);
+    output_result(
+        json_pack("{ss so so sI sI}", "type", "made", "member", text_json_id(made->member_id),
+                  "cluster", text_json_id(made->cluster_id), "restored_revision",
+                  (json_int_t)staged->revision, "revision", (json_int_t)staged->final_revision),
+        "\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n",
+        restore->config->data_dir, made->member_id, made->cluster_id);
     char when[SR_RFC3339_CHARS];
-    printf("  of           cluster %016" PRIx64 ", revision %" PRId64 ", written at %s or before\n",
-           restore->plan->cluster_id, staged->revision,
-           sr_rfc3339_text(staged->time_ms != 0 ? staged->time_ms
-                                                : sr_plan_time(sr_plan_base(restore->plan)),
-                           when));
-    printf("  state hash   ");
+    output_result(NULL,
+                  "  of           cluster %016" PRIx64 ", revision %" PRId64
+                  ", written at %s or before\n",
+                  restore->plan->cluster_id, staged->revision,
+                  sr_rfc3339_text(staged->time_ms != 0 ? staged->time_ms
+                                                       : sr_plan_time(sr_plan_base(restore->plan)),
+                                  when));
+    output_result(NULL, "  state hash   ");
     for (size_t i = 0; i < sizeof(staged->state_hash); i++) {
-        printf("%02x", staged->state_hash[i]);
+        output_result(NULL, "%02x", staged->state_hash[i]);
     }
-    puts(made->result.state_hash_is_proven ? ", as the manifest says"
-         : staged->state_hash_is_original  ? ", as it was there"
-                                           : ", of this restore alone");
-    printf("  holds        %" PRIu64 " versions, and %" PRIu64 " requests that were answered\n",
-           staged->versions, staged->requests);
-    printf("  goes on      at revision %" PRId64 "%s\n", staged->final_revision,
-           restore->bump > 0 ? ", all before it compacted" : "");
-    printf("start strongroomd with %s%s%s, look at the records, then let the others join:\n"
-           "docs/operations/disaster.md\n",
-           restore->config_path, restore->to != NULL ? " and data_dir: " : "",
-           restore->to != NULL ? restore->place.path : "");
+    output_result(NULL, "%s\n",
+                  made->result.state_hash_is_proven ? ", as the manifest says"
+                  : staged->state_hash_is_original  ? ", as it was there"
+                                                    : ", of this restore alone");
+    output_result(
+        NULL, "  holds        %" PRIu64 " versions, and %" PRIu64 " requests that were answered\n",
+        staged->versions, staged->requests);
+    output_result(NULL, "  goes on      at revision %" PRId64 "%s\n", staged->final_revision,
+                  restore->bump > 0 ? ", all before it compacted" : "");
+    output_result(NULL,
+                  "start strongroomd with %s%s%s, look at the records, then let the others join:\n"
+                  "docs/operations/disaster.md\n",
+                  restore->config_path, restore->to != NULL ? " and data_dir: " : "",
+                  restore->to != NULL ? restore->place.path : "");
 }
 
 /* With --salvage, leave out the archive that @failed describes, if it is damaged, and ask for
@@ -276,8 +286,8 @@ int command_restore(int argc, char **argv)
         return code;
     }
     if (restore_cluster(&restore) != SR_OK) {
-        restore_complain(restore.err.text);
-        code = EXIT_FAILED;
+        code = output_failure("strongroom restore", EXIT_FAILED,
+                              "remove that cause, and run it again", "%s", restore.err.text);
     }
     if (restore.lock_fd >= 0) {
         close(restore.lock_fd);

@@ -9,6 +9,7 @@
 
 #include "client/cli/commands.h"
 #include "client/cli/options.h"
+#include "client/cli/output.h"
 #include "client/cli/restore_internal.h"
 #include "client/cli/source.h"
 #include "storage/backup/rfc3339.h"
@@ -39,8 +40,7 @@ static void print_help(void)
          "  --work DIR               keep fetched archives in DIR (default: DATA_DIR.restoring)\n"
          "  --parallel N             fetch N objects at a time, 1 to 32 (default 8). Each\n"
          "                           connection asks for credentials: say 1 if a person types\n"
-         "                           them\n"
-         "  -h, --help");
+         "                           them\n" OUTPUT_HELP "  -h, --help");
 }
 
 void restore_complain(const char *text)
@@ -146,6 +146,7 @@ int restore_parse_options(int argc, char **argv, struct restore *restore)
                                             {"salvage", no_argument, NULL, OPTION_SALVAGE},
                                             {"work", required_argument, NULL, 'w'},
                                             {"parallel", required_argument, NULL, OPTION_PARALLEL},
+                                            OUTPUT_OPTIONS,
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     int option = 0;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "client/cli/output.h"
 #include "storage/backup/rfc3339.h"
 
 #define SECOND_NS UINT64_C(1000000000)
@@ -20,9 +21,12 @@ static void print_clusters(const struct sr_plan *plan)
 {
     for (size_t i = 0; i < plan->cluster_count; i++) {
         const struct sr_plan_cluster *cluster = &plan->clusters[i];
-        printf("cluster %016" PRIx64 ": %zu snapshots, changes in %zu pieces, up to revision "
-               "%" PRId64 "\n",
-               cluster->id, cluster->snapshots, cluster->changes, cluster->newest_revision);
+        output_result(
+            json_pack("{ss so sI}", "type", "cluster", "cluster", text_json_id(cluster->id),
+                      "revision", (json_int_t)cluster->newest_revision),
+            "cluster %016" PRIx64 ": %zu snapshots, changes in %zu pieces, up to revision "
+            "%" PRId64 "\n",
+            cluster->id, cluster->snapshots, cluster->changes, cluster->newest_revision);
     }
 }
 
@@ -31,10 +35,10 @@ static void print_snapshots(const struct sr_plan *plan)
     char when[SR_RFC3339_CHARS];
     for (size_t i = 0; i < plan->full_count; i++) {
         const Strongroom__Manifest *said = plan->full[i]->said;
-        printf("  %c snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
-               plan->full[i] == sr_plan_base(plan) ? '*' : ' ', said->sequence,
-               said->until_revision, sr_rfc3339_text(sr_plan_time(plan->full[i]), when),
-               (double)said->size / MIB);
+        output_result(NULL, "  %c snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
+                      plan->full[i] == sr_plan_base(plan) ? '*' : ' ', said->sequence,
+                      said->until_revision, sr_rfc3339_text(sr_plan_time(plan->full[i]), when),
+                      (double)said->size / MIB);
     }
 }
 
@@ -42,15 +46,18 @@ static void print_steps(const struct sr_plan *plan)
 {
     char when[SR_RFC3339_CHARS];
     const Strongroom__Manifest *base = sr_plan_base(plan)->said;
-    printf("reaches      revision %" PRId64 " of %s\n", plan->reach_revision,
-           sr_rfc3339_text(plan->reach_ms, when));
-    printf("restored     snapshot %" PRIu64 ", then changes in %zu pieces: %.1f MiB\n",
-           base->sequence, plan->step_count - 1, (double)plan->bytes / MIB);
+    output_result(NULL, "reaches      revision %" PRId64 " of %s\n", plan->reach_revision,
+                  sr_rfc3339_text(plan->reach_ms, when));
+    output_result(json_pack("{ss sI sI sI}", "type", "plan", "snapshot", (json_int_t)base->sequence,
+                            "revision", (json_int_t)plan->revision, "bytes",
+                            (json_int_t)plan->bytes),
+                  "restored     snapshot %" PRIu64 ", then changes in %zu pieces: %.1f MiB\n",
+                  base->sequence, plan->step_count - 1, (double)plan->bytes / MIB);
     if (plan->until_ms != 0) {
-        printf("up to        what was there at %s, revision %" PRId64 " at most\n",
-               sr_rfc3339_text(plan->until_ms, when), plan->revision);
+        output_result(NULL, "up to        what was there at %s, revision %" PRId64 " at most\n",
+                      sr_rfc3339_text(plan->until_ms, when), plan->revision);
     } else {
-        printf("up to        revision %" PRId64 "\n", plan->revision);
+        output_result(NULL, "up to        revision %" PRId64 "\n", plan->revision);
     }
 }
 
@@ -58,18 +65,21 @@ void restore_print_plan(const struct sr_plan *plan)
 {
     print_clusters(plan);
     if (plan->full_count > 0) {
-        printf("name         %s\n", plan->full[plan->full_count - 1]->said->cluster_name);
-        printf("signed by    %s\n", plan->fingerprint);
+        output_result(NULL, "name         %s\n",
+                      plan->full[plan->full_count - 1]->said->cluster_name);
+        output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", plan->fingerprint),
+                      "signed by    %s\n", plan->fingerprint);
         print_snapshots(plan);
     }
     if (plan->step_count > 0) {
         print_steps(plan);
     }
     for (size_t i = 0; i < plan->note_count; i++) {
-        printf("note: %s\n", plan->notes[i]);
+        output_result(json_pack("{ss ss}", "type", "note", "note", plan->notes[i]), "note: %s\n",
+                      plan->notes[i]);
     }
     if (plan->notes_lost > 0) {
-        printf("note: and %zu more\n", plan->notes_lost);
+        output_result(NULL, "note: and %zu more\n", plan->notes_lost);
     }
     fflush(stdout);
 }

@@ -25,7 +25,6 @@
 
 struct arguments {
     struct sr_remote remote;
-    bool json;
     bool no_wait;
     unsigned long patience_s;
     const char *target;
@@ -34,21 +33,21 @@ struct arguments {
 static void print_help(void)
 {
     puts("usage: strongroom snapshot now [--no-wait] [--for SECONDS] [OPTION]...\n"
-         "       strongroom snapshot list [TARGET] [--json] [OPTION]...\n"
-         "       strongroom snapshot status [--json] [OPTION]...\n"
+         "       strongroom snapshot list [TARGET] [OPTION]...\n"
+         "       strongroom snapshot status [OPTION]...\n"
          "       strongroom snapshot forget TARGET [OPTION]...\n"
          "\n"
-         "now     makes the node that answers ship a snapshot to each of its targets now,\n"
-         "        whatever its schedule says, and returns once all are there\n"
-         "list    prints the snapshots, and which of them a drill has restored\n"
-         "status  prints for each target when something was last shipped, how far it is behind,\n"
-         "        and why\n"
-         "forget  removes a target from the catalogue, which has room for 8. No configuration\n"
-         "        may have it any more. Its snapshots stay where they are\n"
+         "  now     makes the node that answers ship a snapshot to each of its targets now,\n"
+         "          whatever its schedule says, and returns once all are there\n"
+         "  list    prints the snapshots, and which of them a drill has restored\n"
+         "  status  prints for each target when something was last shipped, how far it is behind,\n"
+         "          and why\n"
+         "  forget  removes a target from the catalogue, which has room for 8. No configuration\n"
+         "          may have it any more. Its snapshots stay where they are\n"
          "\n"
          "  --no-wait            now: do not wait for the snapshots\n"
-         "  --for SECONDS        now: give up after this time, and exit with 1 (default 3600)\n"
-         "  --json               print JSON for programs\n" REMOTE_HELP);
+         "  --for SECONDS        now: give up after this time, and exit with 1 (default "
+         "3600)\n" REMOTE_HELP);
 }
 
 static int read_patience(const char *text, unsigned long *ret)
@@ -67,8 +66,7 @@ static int read_patience(const char *text, unsigned long *ret)
 
 static int parse_options(int argc, char **argv, struct arguments *arguments)
 {
-    static const struct option options[] = {{"json", no_argument, NULL, 'j'},
-                                            {"no-wait", no_argument, NULL, 'n'},
+    static const struct option options[] = {{"no-wait", no_argument, NULL, 'n'},
                                             {"for", required_argument, NULL, 't'},
                                             {"help", no_argument, NULL, 'h'},
                                             REMOTE_OPTIONS,
@@ -77,7 +75,6 @@ static int parse_options(int argc, char **argv, struct arguments *arguments)
     arguments->patience_s = DEFAULT_PATIENCE_S;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         int code = sr_remote_option(&arguments->remote, option, optarg);
-        arguments->json = arguments->json || option == 'j';
         arguments->no_wait = arguments->no_wait || option == 'n';
         if (option == '?' || code > EXIT_DONE ||
             (option == 't' && read_patience(optarg, &arguments->patience_s) != EXIT_DONE)) {
@@ -92,7 +89,7 @@ static const Offsite *fetch_offsite(struct sr_remote *remote, struct sr_err *err
 {
     Strongroom__V1__OffsiteStatusRequest request = STRONGROOM__V1__OFFSITE_STATUS_REQUEST__INIT;
     const Offsite *offsite = (const Offsite *)sr_remote_call(
-        remote, "OffsiteStatus", REMOTE_REPEATABLE, &request.base,
+        remote, "OffsiteStatus", REMOTE_READ, &request.base,
         &strongroom__v1__offsite_status_response__descriptor, NULL, err);
     if (offsite != NULL && offsite->record == NULL) {
         (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue", remote->answered);
@@ -156,8 +153,11 @@ static int await_backups(struct arguments *arguments, const struct wanted *wante
             for (size_t i = 0; i < wanted->count; i++) {
                 const Strongroom__OffsiteChain *chain =
                     snapshot_chain(offsite->record, wanted->names[i], 'F');
-                printf("%s: snapshot %" PRIu64 ", revision %" PRId64 "\n", wanted->names[i],
-                       chain->last_sequence, chain->until_revision);
+                output_result(json_pack("{ss sI sI}", "target", wanted->names[i], "snapshot",
+                                        (json_int_t)chain->last_sequence, "revision",
+                                        (json_int_t)chain->until_revision),
+                              "%s: snapshot %" PRIu64 ", revision %" PRId64 "\n", wanted->names[i],
+                              chain->last_sequence, chain->until_revision);
             }
             return EXIT_DONE;
         }
@@ -189,7 +189,7 @@ static int list_backups(struct arguments *arguments, struct sr_err *err)
     if (offsite == NULL) {
         return EXIT_FAILED;
     }
-    if (arguments->json) {
+    if (output_is_json()) {
         snapshot_print_list_json(offsite, arguments->target);
     } else {
         snapshot_print_list(offsite, arguments->target);
@@ -203,7 +203,7 @@ static int show_status(struct arguments *arguments, struct sr_err *err)
     if (offsite == NULL) {
         return EXIT_FAILED;
     }
-    if (arguments->json) {
+    if (output_is_json()) {
         snapshot_print_status_json(offsite);
     } else {
         snapshot_print_status(offsite);
@@ -221,7 +221,8 @@ static int forget_target(struct arguments *arguments, struct sr_err *err)
                        &strongroom__v1__snapshot_forget_response__descriptor, NULL, err) == NULL) {
         return EXIT_FAILED;
     }
-    printf("%s: forgotten\n", arguments->target);
+    output_result(json_pack("{ss ss}", "done", "forgotten", "name", arguments->target),
+                  "%s: forgotten\n", arguments->target);
     return EXIT_DONE;
 }
 
@@ -246,7 +247,7 @@ static int run_part(struct arguments *arguments, size_t part)
     if (code == EXIT_DONE) {
         code = parts[part].run(arguments, &err);
         if (code != EXIT_DONE) {
-            fprintf(stderr, "%s: %s\n", command, err.text);
+            code = sr_remote_fail(&arguments->remote, &err);
         }
     }
     sr_remote_close(&arguments->remote);

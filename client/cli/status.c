@@ -12,27 +12,22 @@
 
 static void print_help(void)
 {
-    puts("usage: strongroom status [--json] [OPTION]...\n"
+    puts("usage: strongroom status [OPTION]...\n"
          "\n"
          "Prints the leader, how many zones the cluster can lose, its feature level, its alarms,\n"
          "and the zone, role and state of each member. All of it is what the first node that\n"
          "answers knows.\n"
-         "\n"
-         "  --json               print JSON for programs\n" REMOTE_HELP);
+         "\n" REMOTE_HELP);
 }
 
 int command_status(int argc, char **argv)
 {
-    static const struct option options[] = {{"json", no_argument, NULL, 'j'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            REMOTE_OPTIONS,
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"help", no_argument, NULL, 'h'}, REMOTE_OPTIONS, {NULL, 0, NULL, 0}};
     struct sr_remote remote = {0};
-    bool json = false;
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         int code = sr_remote_option(&remote, option, optarg);
-        json = json || option == 'j';
         if (option == '?' || code > EXIT_DONE) {
             return EXIT_USAGE;
         }
@@ -46,9 +41,8 @@ int command_status(int argc, char **argv)
         struct sr_err err = {0};
         const Members *members = members_fetch(&remote, &err);
         if (members == NULL) {
-            fprintf(stderr, "strongroom status: %s\n", err.text);
-            code = EXIT_FAILED;
-        } else if (json) {
+            code = sr_remote_fail(&remote, &err);
+        } else if (output_is_json()) {
             members_print_json(members);
         } else {
             members_print_summary(members);

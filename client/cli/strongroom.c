@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom: the operator's command. Its first word selects one of the subcommands in the table
+ * strongroom: the command. Its first word selects one of the subcommands in the table
  * below, each of which has its own file.
  */
 #include <stdio.h>
@@ -8,83 +8,138 @@
 #include <sys/stat.h>
 
 #include "base/secret.h"
-#include "client/cli/commands.h"
+#include "client/cli/invocation.h"
 
-static void print_help(FILE *out)
+mode_t callers_umask;
+
+static void print_version_help(void)
 {
-    fputs("usage: strongroom COMMAND [...]\n"
+    fputs("usage: strongroom version [OPTION]...\n"
           "\n"
-          "  keygen       make a master key for a node\n"
-          "  pki          make a certificate authority, and certificates for nodes and clients\n"
-          "  status       print the leader, the members, and how many zones the cluster can lose\n"
-          "  member       list, add, remove, update or promote members\n"
-          "  user         let a user log in again who was locked out\n"
-          "  move-leader  transfer leadership to a member\n"
-          "  drain        stop a member gracefully, before work on its machine\n"
-          "  rebuild      rebuild a node from the other members, if its disk is lost or damaged\n"
-          "  recover      make a new cluster from the disks of one that has lost its majority\n"
-          "  restore      make a new cluster from snapshots that were shipped off-site\n"
-          "  import       make a new cluster from a snapshot of etcd\n"
-          "  snapshot     list the snapshots that were shipped off-site, or ship one now\n"
-          "  drill        test with a recovery key whether the newest snapshot can be restored\n"
-          "  verify       read all snapshots that were shipped, and compare them with their\n"
-          "               signatures\n"
-          "  check        read and authenticate all data of a stopped node\n"
-          "  version      print the version\n"
-          "\n"
-          "`strongroom COMMAND --help` has more. Records are read and written with etcdctl, or\n"
-          "any other client of etcd's v3 API.\n",
-          out);
+          "Prints the version of this command.\n"
+          "\n" OUTPUT_HELP,
+          stdout);
+}
+
+static int print_version(struct invocation *call)
+{
+    (void)call;
+    output_result(json_pack("{ss}", "version", STRONGROOM_VERSION),
+                  "strongroom " STRONGROOM_VERSION "\n");
+    return EXIT_DONE;
 }
 
 static int command_version(int argc, char **argv)
 {
-    (void)argv;
-    if (argc > 1) {
-        fprintf(stderr, "strongroom version: takes no arguments\n");
-        return EXIT_USAGE;
-    }
-    puts("strongroom " STRONGROOM_VERSION);
-    return EXIT_DONE;
+    static const struct action actions[] = {{NULL, 0, 0, "", print_version}, {0}};
+    return invocation_run(argc, argv, print_version_help, actions);
 }
 
-static int command_help(int argc, char **argv)
+/* A row here gives a command its line in the help, its man page and its completion. */
+const struct command commands[] = {
+    {"get", command_get, "print the value of a record"},
+    {"put", command_put, "write a record"},
+    {"del", command_del, "delete records"},
+    {"range", command_range, "list the records whose keys begin with a prefix"},
+    {"txn", command_txn, "read and write several records in one step, if conditions hold"},
+    {"watch", command_watch, "print changes as they happen"},
+    {"lease", command_lease, "let records expire"},
+    {"lock", command_lock, "run a command while holding a lock"},
+    {"export", command_export, "write records as lines of JSON"},
+    {"import", command_import, "read such records, or make a new cluster from an etcd"},
+    {"user", command_user, "manage users, their passwords and their roles"},
+    {"role", command_role, "manage roles and their permissions"},
+    {"auth", command_auth, "turn authentication on or off"},
+    {"profile", command_profile, "keep the settings for each cluster under a name"},
+    {"keygen", command_keygen, "make a master key for a node"},
+    {"pki", command_pki, "make a certificate authority, and certificates for nodes and clients"},
+    {"status", command_status,
+     "print the leader, the members, and how many zones the cluster can lose"},
+    {"member", command_member, "list, add, remove, update or promote members"},
+    {"move-leader", command_move_leader, "transfer leadership to a member"},
+    {"drain", command_drain, "stop a member gracefully, before work on its machine"},
+    {"rebuild", command_rebuild,
+     "rebuild a node from the other members, if its disk is lost or damaged"},
+    {"recover", command_recover,
+     "make a new cluster from the disks of one that has lost its majority"},
+    {"restore", command_restore, "make a new cluster from snapshots that were shipped off-site"},
+    {"snapshot", command_snapshot,
+     "list the snapshots that were shipped off-site, or ship one now"},
+    {"drill", command_drill,
+     "test with a recovery key whether the newest snapshot can be restored"},
+    {"verify", command_verify, "compare all snapshots that were shipped with their signatures"},
+    {"check", command_check, "read and authenticate all data of a stopped node"},
+    {"completion", command_completion, "print the completion script for bash, zsh or fish"},
+    {"manual", command_manual, "write the man pages"},
+    {"version", command_version, "print the version"},
+    {0},
+};
+
+const struct command *command_find(const char *name)
 {
-    (void)argc;
-    (void)argv;
+    for (const struct command *command = commands; command->name != NULL; command++) {
+        if (strcmp(name, command->name) == 0) {
+            return command;
+        }
+    }
+    return NULL;
+}
+
+static void print_help(FILE *out)
+{
+    fputs("usage: strongroom COMMAND [...]\n\n", out);
+    for (const struct command *command = commands; command->name != NULL; command++) {
+        fprintf(out, "  %-11s  %s\n", command->name, command->summary);
+    }
+    fputs("\n"
+          "`strongroom COMMAND --help` has more. Colours need a terminal, and no NO_COLOR.\n"
+          "\n"
+          "A command exits with:\n"
+          "  0  it is done\n"
+          "  1  it has failed, or was refused\n"
+          "  2  the command line, a setting or the input is wrong\n"
+          "  3  there is no such record, lease or profile\n"
+          "  4  a condition did not hold, or the lock was not free\n"
+          "  5  the outcome is unknown: the change may have happened, or may yet\n"
+          "  6  the lock or lease is lost\n"
+          "  7  it was executed, but its answer is lost, or could not be printed\n",
+          out);
+}
+
+int command_help(int argc, char **argv)
+{
+    const struct command *command = argc > 1 ? command_find(argv[1]) : NULL;
+    if (command != NULL) {
+        return command->run(2, (char *[]){argv[1], (char[]){"--help"}, NULL});
+    }
     print_help(stdout);
     return EXIT_DONE;
 }
 
-static const struct {
-    const char *name;
-    int (*run)(int argc, char **argv);
-} commands[] = {
-    {"keygen", command_keygen},     {"pki", command_pki},
-    {"version", command_version},   {"member", command_member},
-    {"status", command_status},     {"drain", command_drain},
-    {"rebuild", command_rebuild},   {"recover", command_recover},
-    {"check", command_check},       {"move-leader", command_move_leader},
-    {"snapshot", command_snapshot}, {"drill", command_drill},
-    {"restore", command_restore},   {"verify", command_verify},
-    {"import", command_import},     {"user", command_user},
-    {"--version", command_version}, {"--help", command_help},
-    {"-h", command_help},           {"help", command_help},
-};
-
 int main(int argc, char **argv)
 {
-    umask(077);
+    callers_umask = umask(077);
     sr_secret_protect_process();
     if (argc < 2) {
         print_help(stderr);
         return EXIT_USAGE;
     }
-    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
-        if (strcmp(argv[1], commands[i].name) == 0) {
-            return commands[i].run(argc - 1, argv + 1);
-        }
+    if (strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help") == 0 ||
+        strcmp(argv[1], "-h") == 0) {
+        return command_help(argc - 1, argv + 1);
     }
-    fprintf(stderr, "strongroom: unknown command: %s; --help has a list\n", argv[1]);
-    return EXIT_USAGE;
+    const struct command *command =
+        command_find(strcmp(argv[1], "--version") == 0 ? "version" : argv[1]);
+    if (command == NULL) {
+        return output_failure("strongroom", EXIT_USAGE,
+                              *argv[1] == '-' ? "put options after the command" : NULL,
+                              "unknown command: %s", argv[1]);
+    }
+    int code = command->run(argc - 1, argv + 1);
+    if (code == EXIT_DONE && (fflush(stdout) != 0 || ferror(stdout))) {
+        return output_failure("strongroom", EXIT_NO_ANSWER,
+                              "check that the output has room where it goes",
+                              "the answer could not be printed");
+    }
+    return code;
 }

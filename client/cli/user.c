@@ -1,57 +1,168 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom user: what etcdctl cannot do with users. It cannot unlock them.
+ * strongroom user: users, their passwords and their roles.
  */
-#include <stdio.h>
 #include <string.h>
 
-#include "client/cli/commands.h"
-#include "client/cli/options.h"
-#include "client/cli/remote.h"
+#include "base/secret.h"
+#include "client/cli/auth.h"
+#include "client/cli/input.h"
 #include "proto/strongroom.pb-c.h"
+
+#define VARIABLE "STRONGROOM_NEW_PASSWORD"
 
 static void print_help(void)
 {
-    puts("usage: strongroom user unlock NAME [OPTION]...\n"
-         "\n"
-         "  unlock  let a user log in again who was locked out after too many wrong passwords\n"
-         "\n"
-         "Users, roles and permissions are managed with `etcdctl user` and `etcdctl role`.\n"
-         "\n" REMOTE_HELP);
+    fputs("usage: strongroom user add NAME [--new-password-file FILE | --no-password] [OPTION]...\n"
+          "       strongroom user passwd NAME [--new-password-file FILE] [OPTION]...\n"
+          "       strongroom user grant-role|revoke-role NAME ROLE [OPTION]...\n"
+          "       strongroom user get|delete|unlock NAME [OPTION]...\n"
+          "       strongroom user list [OPTION]...\n"
+          "\n"
+          "A new password comes from a file, or from STRONGROOM_NEW_PASSWORD in the environment,\n"
+          "or else it is typed twice at the terminal. It never stands on the command line.\n"
+          "\n"
+          "  add          make a user\n"
+          "  passwd       give it a new password\n"
+          "  grant-role   give it a role\n"
+          "  revoke-role  take a role from it\n"
+          "  get          print its roles\n"
+          "  delete       delete it\n"
+          "  unlock       let it log in again after too many wrong passwords\n"
+          "  list         print the names of all users\n"
+          "\n"
+          "  --new-password-file FILE\n"
+          "                       its first line is the new password\n"
+          "  --no-password        the user is whoever has a certificate with this common "
+          "name\n" REMOTE_HELP,
+          stdout);
 }
 
-static int unlock_user(struct sr_remote *remote, char *name)
+/* Returns secret memory of INPUT_PASSWORD_BYTES. NULL: it failed, which is told. */
+static char *read_new_password(const struct invocation *call)
 {
     struct sr_err err = {0};
-    Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
-    request.name = name;
-    if (sr_remote_call(remote, "UserUnlock", REMOTE_CHANGE, &request.base,
-                       &strongroom__v1__user_unlock_response__descriptor, NULL, &err) == NULL) {
-        fprintf(stderr, "strongroom user unlock: %s\n", err.text);
-        return EXIT_FAILED;
+    char *password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
+    const char *given = getenv(VARIABLE);
+    int status = input_password(call->file, VARIABLE, "New password", password, &err);
+    if (status == SR_OK && call->file == NULL && (given == NULL || *given == 0)) {
+        char *again = sr_secret_alloc(INPUT_PASSWORD_BYTES);
+        status = input_password(NULL, NULL, "The same again", again, &err);
+        if (status == SR_OK && strcmp(password, again) != 0) {
+            status = sr_err_set(&err, SR_INVALID, "the two passwords differ");
+        }
+        sr_secret_free(again, INPUT_PASSWORD_BYTES);
     }
-    printf("%s can log in\n", name);
-    return EXIT_DONE;
+    if (status == SR_OK) {
+        return password;
+    }
+    sr_secret_free(password, INPUT_PASSWORD_BYTES);
+    output_failure(call->command, EXIT_USAGE,
+                   "type it at a terminal, or use --new-password-file or " VARIABLE, "%s",
+                   err.text);
+    return NULL;
+}
+
+static int add_user(struct invocation *call)
+{
+    if (call->no_password && call->file != NULL) {
+        return output_failure(call->command, EXIT_USAGE, NULL,
+                              "--no-password and --new-password-file exclude each other");
+    }
+    if (!call->no_password && strchr(call->words[0], ':') != NULL) { /* as etcdctl takes it */
+        return output_failure(call->command, EXIT_USAGE, NULL,
+                              "NAME:PASSWORD is refused: others can see command lines");
+    }
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    options.no_password = call->no_password;
+    request.name = call->words[0];
+    request.options = &options;
+    request.password =
+        call->no_password ? sr_secret_alloc(INPUT_PASSWORD_BYTES) : read_new_password(call);
+    int code = request.password == NULL
+                   ? EXIT_USAGE
+                   : auth_change(call, AUTH_SERVICE "UserAdd", &request.base, "is added");
+    sr_secret_free(request.password, INPUT_PASSWORD_BYTES);
+    return code;
+}
+
+static int change_password(struct invocation *call)
+{
+    Etcdserverpb__AuthUserChangePasswordRequest request =
+        ETCDSERVERPB__AUTH_USER_CHANGE_PASSWORD_REQUEST__INIT;
+    request.name = call->words[0];
+    request.password = read_new_password(call);
+    int code = request.password == NULL ? EXIT_USAGE
+                                        : auth_change(call, AUTH_SERVICE "UserChangePassword",
+                                                      &request.base, "has the new password");
+    sr_secret_free(request.password, INPUT_PASSWORD_BYTES);
+    return code;
+}
+
+static int grant_role(struct invocation *call)
+{
+    Etcdserverpb__AuthUserGrantRoleRequest request =
+        ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    request.user = call->words[0];
+    request.role = call->words[1];
+    return auth_change(call, AUTH_SERVICE "UserGrantRole", &request.base, "has the role");
+}
+
+static int revoke_role(struct invocation *call)
+{
+    Etcdserverpb__AuthUserRevokeRoleRequest request =
+        ETCDSERVERPB__AUTH_USER_REVOKE_ROLE_REQUEST__INIT;
+    request.name = call->words[0];
+    request.role = call->words[1];
+    return auth_change(call, AUTH_SERVICE "UserRevokeRole", &request.base,
+                       "no longer has the role");
+}
+
+static int get_user(struct invocation *call)
+{
+    Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    request.name = call->words[0];
+    const Etcdserverpb__AuthUserGetResponse *answer =
+        invocation_ask(call, AUTH_SERVICE "UserGet", REMOTE_READ, &request.base,
+                       &etcdserverpb__auth_user_get_response__descriptor);
+    return auth_print_names("roles", answer->roles, answer->n_roles);
+}
+
+static int delete_user(struct invocation *call)
+{
+    Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+    request.name = call->words[0];
+    return auth_change(call, AUTH_SERVICE "UserDelete", &request.base, "is deleted");
+}
+
+static int unlock_user(struct invocation *call)
+{
+    Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
+    request.name = call->words[0];
+    return auth_change(call, "UserUnlock", &request.base, "can log in");
+}
+
+static int list_users(struct invocation *call)
+{
+    Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+    const Etcdserverpb__AuthUserListResponse *answer =
+        invocation_ask(call, AUTH_SERVICE "UserList", REMOTE_READ, &request.base,
+                       &etcdserverpb__auth_user_list_response__descriptor);
+    return auth_print_names("users", answer->users, answer->n_users);
 }
 
 int command_user(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"help", no_argument, NULL, 'h'}, REMOTE_OPTIONS, {NULL, 0, NULL, 0}};
-    struct sr_remote remote = {0};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        int code = sr_remote_option(&remote, option, optarg);
-        if (option == '?' || code > EXIT_DONE) {
-            return EXIT_USAGE;
-        }
-    }
-    if (argc - optind != 2 || strcmp(argv[optind], "unlock") != 0) {
-        fputs("strongroom user: needs `unlock NAME`; --help has more\n", stderr);
-        return EXIT_USAGE;
-    }
-    int code = sr_remote_open(&remote, "strongroom user unlock");
-    code = code == EXIT_DONE ? unlock_user(&remote, argv[optind + 1]) : code;
-    sr_remote_close(&remote);
-    return code;
+    static const struct action actions[] = {
+        {"add", 1, 1, "new-password-file no-password", add_user},
+        {"passwd", 1, 1, "new-password-file", change_password},
+        {"grant-role", 2, 2, "", grant_role},
+        {"revoke-role", 2, 2, "", revoke_role},
+        {"get", 1, 1, "", get_user},
+        {"delete", 1, 1, "", delete_user},
+        {"unlock", 1, 1, "", unlock_user},
+        {"list", 0, 0, "", list_users},
+        {0}};
+    return invocation_run(argc, argv, print_help, actions);
 }

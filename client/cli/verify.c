@@ -10,6 +10,7 @@
 
 #include "client/cli/commands.h"
 #include "client/cli/options.h"
+#include "client/cli/output.h"
 #include "client/cli/restore_print.h"
 #include "client/cli/source.h"
 #include "storage/backup/rfc3339.h"
@@ -56,7 +57,7 @@ static void print_help(void)
          "  --parallel N             read N archives at a time, 1 to 32 (default 4). Each takes\n"
          "                           24 MiB of memory");
     fputs(source_help, stdout);
-    puts("  -h, --help");
+    puts(OUTPUT_HELP "  -h, --help");
 }
 
 /* ---- The command line ---- */
@@ -102,6 +103,7 @@ static int parse_options(int argc, char **argv, struct arguments *arguments)
         {"config", required_argument, NULL, OPTION_CONFIG},
         {"known", required_argument, NULL, OPTION_KNOWN},
         {"parallel", required_argument, NULL, OPTION_PARALLEL},
+        OUTPUT_OPTIONS,
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0}};
     int option = 0;
@@ -131,11 +133,13 @@ static void on_each(void *arg, const struct sr_manifest *manifest, const char *f
     char when[SR_RFC3339_CHARS];
     clear_line(arguments);
     if (fault != NULL) {
-        printf("BAD  %s: %s\n", said->object, fault);
+        output_result(
+            json_pack("{ss ss ss}", "type", "fault", "object", said->object, "fault", fault),
+            "BAD  %s: %s\n", said->object, fault);
     } else if (said->kind == SR_ARCHIVE_FULL) {
-        printf("good snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n", said->sequence,
-               said->until_revision, sr_rfc3339_text(sr_plan_time(manifest), when),
-               (double)said->size / MIB);
+        output_result(NULL, "good snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
+                      said->sequence, said->until_revision,
+                      sr_rfc3339_text(sr_plan_time(manifest), when), (double)said->size / MIB);
     }
     fflush(stdout);
     arguments->archives++;
@@ -150,20 +154,30 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
 {
     restore_print_plan(verified->plan);
     if (verified->plan->fingerprint[0] != 0) {
-        printf("signed by    %s\n", verified->plan->fingerprint);
+        output_result(
+            json_pack("{ss ss}", "type", "signer", "fingerprint", verified->plan->fingerprint),
+            "signed by    %s\n", verified->plan->fingerprint);
     }
-    printf("good         %" PRIu64 " snapshots, changes in %" PRIu64 " pieces: %.1f MiB",
-           verified->snapshots, verified->changes, (double)verified->bytes / MIB);
+    output_result(json_pack("{ss sI sI sI sI sI sI}", "type", "verified", "snapshots",
+                            (json_int_t)verified->snapshots, "changes",
+                            (json_int_t)verified->changes, "bytes", (json_int_t)verified->bytes,
+                            "versions", (json_int_t)verified->versions, "not_opened",
+                            (json_int_t)verified->closed, "faults", (json_int_t)verified->faults),
+                  "good         %" PRIu64 " snapshots, changes in %" PRIu64 " pieces: %.1f MiB",
+                  verified->snapshots, verified->changes, (double)verified->bytes / MIB);
     if (arguments->key != NULL) {
-        printf(", %" PRIu64 " versions", verified->versions);
+        output_result(NULL, ", %" PRIu64 " versions", verified->versions);
     }
-    puts("");
+    output_result(NULL, "\n");
     if (arguments->key == NULL) {
-        puts("             by their bytes; without a recovery key nothing was looked into");
+        output_result(
+            NULL, "             by their bytes; without a recovery key nothing was looked into\n");
     } else if (verified->closed > 0) {
-        printf("             %" PRIu64 " of them by their bytes alone: this key does not open "
-               "them\n",
-               verified->closed);
+        output_result(NULL,
+                      "             %" PRIu64
+                      " of them by their bytes alone: this key does not open "
+                      "them\n",
+                      verified->closed);
     }
 }
 
@@ -222,7 +236,10 @@ int command_verify(int argc, char **argv)
         code = EXIT_DONE;
     } else {
         (void)fflush(stdout);
-        fprintf(stderr, "strongroom verify: %s\n", err.text);
+        output_failure(
+            "strongroom verify", code,
+            err.status == SR_CORRUPT ? "ship a new snapshot with `strongroom snapshot now`" : NULL,
+            "%s", err.text);
     }
     for (int64_t i = 0; i < arguments.parallel; i++) {
         sr_target_close(arguments.targets[i]);

@@ -91,9 +91,10 @@ static int wait_until_ready(struct wait *wait)
 {
     uint64_t end_ns = sr_clock_monotonic_ns() + wait->patience_s * UINT64_C(1000000000);
     while (ask_cluster(wait) != SR_OK) {
-        if (sr_clock_monotonic_ns() > end_ns) {
-            fprintf(stderr, "strongroom member wait: gave up: %s\n", wait->reason.text);
-            return EXIT_FAILED;
+        /* More tries with a wrong password would lock the user out. */
+        if (sr_clock_monotonic_ns() > end_ns || wait->remote.code == STRONGROOM_UNAUTHENTICATED) {
+            (void)sr_err_prefix(&wait->reason, "gave up");
+            return sr_remote_fail(&wait->remote, &wait->reason);
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
@@ -137,15 +138,13 @@ int command_member_wait(int argc, char **argv)
     if (code != EXIT_DONE) {
         return code;
     }
-    wait.own = wait.remote;
     code = sr_remote_open(&wait.remote, "strongroom member wait");
     if (code == EXIT_DONE) {
-        code = sr_remote_open(&wait.own, "strongroom member wait");
-    }
-    if (code == EXIT_DONE) {
+        sr_remote_open_like(&wait.own, &wait.remote);
         code = wait_until_ready(&wait);
         if (code == EXIT_DONE) {
-            printf("%s is ready\n", wait.member);
+            output_result(json_pack("{ss ss}", "done", "ready", "name", wait.member),
+                          "%s is ready\n", wait.member);
         }
     }
     sr_remote_close(&wait.own);

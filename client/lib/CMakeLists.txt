@@ -1,8 +1,3 @@
-# gRPC by libcurl.
-strongroom_library(sr_client
-    SOURCES grpc.c
-    LINK sr_proto PkgConfig::libcurl)
-
 # libstrongroom. Its files, and what they need of base/ and proto/, are linked into one object in which
 # only strongroom_* is global. So also the static library clashes with no name of the user's.
 add_library(strongroom_parts OBJECT

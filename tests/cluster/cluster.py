@@ -357,6 +357,7 @@ class Cluster:
         """What the network commands of strongroom and the runbooks take from the environment."""
         return {**os.environ, "ETCDCTL_API": "3",
                 "PATH": f"{STRONGROOM.parent}:{STRONGROOMD.parent}:{os.environ['PATH']}",
+                "STRONGROOM_PROFILES": self.pki.path("no-profiles"),
                 "STRONGROOM_ENDPOINTS": self.endpoints(nodes),
                 "STRONGROOM_CACERT": self.pki.path("ca.crt"),
                 "STRONGROOM_CERT": self.pki.path(f"{client}.crt"),

@@ -114,7 +114,8 @@ class Starting(grpc.GenericRpcHandler):
         self.calls = 0
 
     def service(self, details):
-        assert details.method == "/strongroom.v1.Cluster/MemberAdd"
+        if details.method != "/strongroom.v1.Cluster/MemberAdd":
+            return None
         return grpc.unary_unary_rpc_method_handler(self.answer)
 
     def answer(self, request, context):

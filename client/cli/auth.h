@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Calls etcd's Auth service, for `strongroom user`, `role` and `auth`.
+ */
+#ifndef SR_CLIENT_CLI_AUTH_H
+#define SR_CLIENT_CLI_AUTH_H
+
+#include "client/cli/invocation.h"
+#include "proto/auth.pb-c.h"
+
+#define AUTH_SERVICE "/etcdserverpb.Auth/"
+
+/* Make a change whose answer has only a header, and tell that it is @done. A failure ends the
+ * process. Returns EXIT_DONE. */
+int auth_change(struct invocation *call, const char *method, const ProtobufCMessage *request,
+                const char *done);
+/* Print @count @names, a line each, or as the array @field. Returns EXIT_DONE. */
+int auth_print_names(const char *field, char *const *names, size_t count);
+
+#endif

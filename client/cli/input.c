@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A password is read byte by byte. So no buffer keeps a copy, and what follows it stays unread.
+ */
+#include "client/cli/input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <termios.h>
+#include <unistd.h>
+
+#define PIECE_BYTES 65536
+
+int input_read_fd(int fd, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
+{
+    while (out->size <= bytes_max) {
+        sr_buf_reserve(out, PIECE_BYTES);
+        ssize_t size = read(fd, out->data + out->size, PIECE_BYTES);
+        if (size <= 0) {
+            return size == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "read");
+        }
+        out->size += (size_t)size;
+    }
+    return sr_err_set(err, SR_LIMIT, "it has more than %zu bytes", bytes_max);
+}
+
+int input_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
+{
+    if (path == NULL || strcmp(path, "-") == 0) {
+        if (isatty(STDIN_FILENO)) {
+            fputs("reading from the terminal; end with Ctrl-D\n", stderr);
+        }
+        return input_read_fd(STDIN_FILENO, bytes_max, out, err) == SR_OK
+                   ? SR_OK
+                   : sr_err_prefix(err, "standard input");
+    }
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "open %s", path);
+    }
+    int status = input_read_fd(fd, bytes_max, out, err);
+    close(fd);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
+}
+
+static int refuse_length(struct sr_err *err)
+{
+    return sr_err_set(err, SR_INVALID, "the password has more than %d bytes",
+                      INPUT_PASSWORD_BYTES - 1);
+}
+
+static int read_line(int fd, char *ret, struct sr_err *err)
+{
+    for (size_t at = 0; at < INPUT_PASSWORD_BYTES; at++) {
+        ssize_t size = read(fd, ret + at, 1);
+        if (size < 0) {
+            return sr_err_errno(err, SR_IO, errno, "read the password");
+        }
+        if (size == 0 || ret[at] == '\n' || ret[at] == '\r') {
+            ret[at] = 0;
+            return at > 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the password is empty");
+        }
+    }
+    return refuse_length(err);
+}
+
+/* While the echo is off, these signals only end the wait, so that the terminal gets it back. */
+static int ask_terminal(int fd, const char *prompt, char *ret, struct sr_err *err)
+{
+    struct termios usual;
+    sigset_t signals;
+    sigset_t before;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGQUIT);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGTSTP);
+    int signal_fd = tcgetattr(fd, &usual) == 0 ? signalfd(-1, &signals, SFD_CLOEXEC) : -1;
+    if (signal_fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "hide what is typed");
+    }
+    struct termios hidden = usual;
+    hidden.c_lflag &= ~(tcflag_t)ECHO;
+    sigprocmask(SIG_BLOCK, &signals, &before);
+    tcsetattr(fd, TCSAFLUSH, &hidden);
+    dprintf(fd, "%s: ", prompt);
+    struct pollfd fds[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_fd, .events = POLLIN}};
+    int status = poll(fds, 2, -1) > 0 && fds[1].revents == 0
+                     ? read_line(fd, ret, err)
+                     : sr_err_set(err, SR_INVALID, "no password was typed");
+    tcsetattr(fd, TCSAFLUSH, &usual);
+    dprintf(fd, "\n");
+    close(signal_fd);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return status;
+}
+
+int input_password(const char *path, const char *variable, const char *prompt,
+                   char ret[INPUT_PASSWORD_BYTES], struct sr_err *err)
+{
+    const char *given = path != NULL || variable == NULL ? NULL : getenv(variable);
+    if (given != NULL && *given != 0) {
+        return memccpy(ret, given, 0, INPUT_PASSWORD_BYTES) != NULL ? SR_OK : refuse_length(err);
+    }
+    int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : open("/dev/tty", O_RDWR | O_CLOEXEC);
+    if (fd < 0) {
+        return path != NULL
+                   ? sr_err_errno(err, SR_IO, errno, "open %s", path)
+                   : sr_err_set(err, SR_INVALID, "there is no terminal to ask for the password");
+    }
+    int status = path != NULL ? read_line(fd, ret, err) : ask_terminal(fd, prompt, ret, err);
+    close(fd);
+    return status == SR_OK || path == NULL ? status : sr_err_prefix(err, "%s", path);
+}

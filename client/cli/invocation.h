@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the commands for records, leases, locks, users and profiles have in common. Each is a table
+ * of actions. This reads the command line, connects, runs one action, and tells why a call failed.
+ */
+#ifndef SR_CLIENT_CLI_INVOCATION_H
+#define SR_CLIENT_CLI_INVOCATION_H
+
+#include "client/cli/commands.h"
+#include "client/cli/remote.h"
+
+/* For the help of a command that writes records. */
+#define WRITE_HELP                                                                                 \
+    "  --fence              act only while the `strongroom lock` around us holds its lock\n"       \
+    "  --repeat ID          after exit code 5: find out what became of that write\n"
+
+struct invocation {
+    char command[48]; /* for messages: "strongroom lease grant" */
+    char **words;     /* the arguments that are no options, and then NULL */
+    int word_count;
+    struct sr_remote remote;
+    struct strongroom_options options; /* as the command line sets them */
+    struct strongroom_request_id repeat;
+    struct strongroom_lock fence;
+    const char *file;
+    int64_t ttl_seconds;  /* 0: not given */
+    int64_t wait_seconds; /* 0: not given */
+    bool no_password;
+    bool with_leased;
+    struct strongroom *client;
+    struct strongroom_stream *stream;       /* closed at the end */
+    const struct strongroom_result *result; /* of the last call; freed at the end */
+};
+
+struct action {
+    const char *name; /* NULL: the command has no other action */
+    int least;        /* how many words it takes */
+    int most;
+    const char *options; /* their names, besides REMOTE_OPTIONS: "prefix stale" */
+    int (*run)(struct invocation *call);
+};
+
+/* Run the one of @actions that @argv names, and return its exit code. The last action is {0}. */
+int invocation_run(int argc, char **argv, void (*print_help)(void), const struct action *actions);
+/* The client, which has no thread. If the settings are wrong, or no node answers, this tells so and
+ * ends the process. */
+struct strongroom *invocation_client(struct invocation *call);
+/* Free the last result, and return the place for the next. */
+const struct strongroom_result **invocation_result(struct invocation *call);
+/* Tell why the last result is a failure. Returns the exit code. */
+int invocation_fail(const struct invocation *call);
+/* The word @index, or no bytes if there are fewer. */
+struct strongroom_bytes invocation_word(const struct invocation *call, int index);
+/* As sr_remote_call, but a failure is told, and ends the process. */
+const void *invocation_ask(struct invocation *call, const char *method, enum sr_remote_use use,
+                           const ProtobufCMessage *request,
+                           const ProtobufCMessageDescriptor *answer);
+/* Wait until the client has work or @fd is readable, but at most @timeout_ms, and do that work.
+ * Both may be -1. Returns whether @fd is readable. */
+bool invocation_poll(struct invocation *call, int fd, int timeout_ms);
+
+#endif

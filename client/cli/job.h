@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs a command so that it can be ended with all that it has started. A process has one job, and
+ * no other children or threads.
+ */
+#ifndef SR_CLIENT_CLI_JOB_H
+#define SR_CLIENT_CLI_JOB_H
+
+#include <signal.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct job {
+    pid_t pid;     /* of the command; 0: it does not run */
+    int exit_code; /* once it has ended, as a shell gives it */
+};
+
+/* Start @argv, with the signals of @blocked blocked. If that fails, it is told on standard error,
+ * and the job ends with 126 or 127. The command is killed if this process dies. */
+void job_start(struct job *job, char **argv, const sigset_t *blocked);
+/* Take note of the processes that have ended. Returns whether any is left. It does not wait. */
+bool job_reap(struct job *job);
+/* Send the signal @number to all processes of the job. */
+void job_signal(const struct job *job, int number);
+
+#endif

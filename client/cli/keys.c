@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom get, put, del and range.
+ */
+#include <inttypes.h>
+
+#include "client/cli/input.h"
+#include "client/cli/invocation.h"
+#include "client/cli/records.h"
+#include "proto/limits.h"
+
+#define PAGE_RECORDS_MAX 100 /* with a higher --limit, the library chooses the size of pages */
+
+#define READ_HELP                                                                                  \
+    "  --revision N         read what was there at this revision\n"                                \
+    "  --stale              read what one node has, even without a majority\n"
+
+/* ---- get ---- */
+
+static void print_get_help(void)
+{
+    fputs("usage: strongroom get KEY [OPTION]...\n"
+          "\n"
+          "Prints the value of a record. A pipe or file gets its bytes, and nothing else. On a\n"
+          "terminal, what is not printable is escaped. Exits with 3 if there is no such record.\n"
+          "\n" READ_HELP REMOTE_HELP,
+          stdout);
+}
+
+static int get_record(struct invocation *call)
+{
+    struct strongroom *client = invocation_client(call);
+    enum strongroom_code code =
+        strongroom_get(client, invocation_word(call, 0), &call->options, invocation_result(call));
+    if (code == STRONGROOM_NOT_FOUND) {
+        return output_failure(call->command, EXIT_NOT_FOUND,
+                              "`strongroom range PREFIX --keys-only` lists the keys",
+                              "no record has this key");
+    }
+    if (code != STRONGROOM_OK) {
+        return invocation_fail(call);
+    }
+    struct strongroom_bytes value = call->result->records->value;
+    if (output_is_json()) {
+        output_object(records_json(call->result->records, true));
+    } else if (output_is_terminal()) {
+        text_print(value, true);
+        fputs(value.size > 0 && value.data[value.size - 1] == '\n' ? "" : "\n", stdout);
+    } else if (value.size > 0) {
+        (void)fwrite(value.data, 1, value.size, stdout);
+    }
+    return EXIT_DONE;
+}
+
+int command_get(int argc, char **argv)
+{
+    static const struct action actions[] = {{NULL, 1, 1, "revision stale", get_record}, {0}};
+    return invocation_run(argc, argv, print_get_help, actions);
+}
+
+/* ---- put ---- */
+
+static void print_put_help(void)
+{
+    fputs("usage: strongroom put KEY VALUE [OPTION]...\n"
+          "       strongroom put KEY [--file FILE] [OPTION]...\n"
+          "\n"
+          "Writes a record. Without VALUE, the value is all of standard input, up to 1.5 MiB.\n"
+          "Give confidential values that way: other users of a machine can see command lines.\n"
+          "Put -- before a key or value that begins with a dash.\n"
+          "\n"
+          "  --file FILE          take the value from FILE\n"
+          "  --lease ID           delete the record when this lease ends\n" WRITE_HELP REMOTE_HELP,
+          stdout);
+}
+
+static int put_value(struct invocation *call, struct strongroom_bytes value)
+{
+    struct strongroom *client = invocation_client(call);
+    if (strongroom_put(client, invocation_word(call, 0), value, &call->options,
+                       invocation_result(call)) != STRONGROOM_OK) {
+        return invocation_fail(call);
+    }
+    json_int_t revision = call->result->revision;
+    output_result(json_pack("{sI}", "revision", revision), "written at revision %lld\n", revision);
+    return EXIT_DONE;
+}
+
+static int put_record(struct invocation *call)
+{
+    if (call->word_count == 2) {
+        return call->file == NULL ? put_value(call, invocation_word(call, 1))
+                                  : output_failure(call->command, EXIT_USAGE, NULL,
+                                                   "VALUE and --file exclude each other");
+    }
+    struct sr_buf value = {0};
+    struct sr_err err = {0};
+    int code = input_read(call->file, (size_t)SR_REQUEST_BYTES_MAX, &value, &err) == SR_OK
+                   ? put_value(call, text_of(&value))
+                   : output_failure(call->command, EXIT_USAGE, NULL, "%s", err.text);
+    sr_buf_wipe(&value);
+    return code;
+}
+
+int command_put(int argc, char **argv)
+{
+    static const struct action actions[] = {{NULL, 1, 2, "file lease fence repeat", put_record},
+                                            {0}};
+    return invocation_run(argc, argv, print_put_help, actions);
+}
+
+/* ---- del ---- */
+
+static void print_del_help(void)
+{
+    fputs("usage: strongroom del KEY [OPTION]...\n"
+          "\n"
+          "Deletes a record, or many in one step, and prints how many there were. None is no\n"
+          "failure. An empty KEY is refused, so that an unset variable cannot delete everything.\n"
+          "\n"
+          "  --prefix             all keys that begin with KEY\n"
+          "  --from-key           KEY, and all keys after it\n"
+          "  --end KEY            all keys up to this one, which is left out\n" WRITE_HELP
+              REMOTE_HELP,
+          stdout);
+}
+
+static int delete_records(struct invocation *call)
+{
+    if (*call->words[0] == 0) {
+        return output_failure(call->command, EXIT_USAGE, NULL, "the key is empty");
+    }
+    struct strongroom *client = invocation_client(call);
+    if (strongroom_delete(client, invocation_word(call, 0), &call->options,
+                          invocation_result(call)) != STRONGROOM_OK) {
+        return invocation_fail(call);
+    }
+    json_int_t count = call->result->count;
+    json_int_t revision = call->result->revision;
+    output_result(json_pack("{sI sI}", "deleted", count, "revision", revision),
+                  "deleted %lld at revision %lld\n", count, revision);
+    return EXIT_DONE;
+}
+
+int command_del(int argc, char **argv)
+{
+    static const struct action actions[] = {
+        {NULL, 1, 1, "prefix from-key end fence repeat", delete_records}, {0}};
+    return invocation_run(argc, argv, print_del_help, actions);
+}
+
+/* ---- range ---- */
+
+static void print_range_help(void)
+{
+    fputs("usage: strongroom range [PREFIX] [OPTION]...\n"
+          "\n"
+          "Lists the records whose keys begin with PREFIX, in order, all of one revision. A\n"
+          "terminal gets a table, in which long values are cut. A pipe gets a line for each: the\n"
+          "key, a tab, and the value, both escaped. JSON has a line for each, too.\n"
+          "\n"
+          "  --from-key           begin at PREFIX, and go on to the last key\n"
+          "  --end KEY            begin at PREFIX, and stop before this key\n"
+          "  --limit N            list at most N records\n"
+          "  --keys-only          leave the values out\n"
+          "  --count              only print how many there are\n" READ_HELP REMOTE_HELP,
+          stdout);
+}
+
+static int count_records(struct invocation *call)
+{
+    struct strongroom *client = invocation_client(call);
+    if (strongroom_get(client, invocation_word(call, 0), &call->options, invocation_result(call)) !=
+        STRONGROOM_OK) {
+        return invocation_fail(call);
+    }
+    json_int_t count = call->result->count;
+    output_result(json_pack("{sI}", "count", count), "%lld\n", count);
+    return EXIT_DONE;
+}
+
+static int list_records(struct invocation *call)
+{
+    struct strongroom_options *options = &call->options;
+    if (options->end.size == 0 && !(options->flags & STRONGROOM_FROM_KEY)) {
+        options->flags |= STRONGROOM_PREFIX;
+    }
+    if (options->flags & STRONGROOM_COUNT_ONLY) {
+        return count_records(call);
+    }
+    size_t left = options->limit > 0 ? (size_t)options->limit : SIZE_MAX;
+    options->limit = left <= PAGE_RECORDS_MAX ? options->limit : 0;
+    struct output_table table = {0};
+    struct strongroom *client = invocation_client(call);
+    enum strongroom_code code = strongroom_range(client, invocation_word(call, 0), &call->stream,
+                                                 options, invocation_result(call));
+    while (code == STRONGROOM_OK && left > 0 && !ferror(stdout)) {
+        code = strongroom_next(call->stream, NULL, invocation_result(call));
+        size_t count = call->result->record_count < left ? call->result->record_count : left;
+        records_print(&table, call->result->records, count,
+                      !(options->flags & STRONGROOM_KEYS_ONLY));
+        left -= count;
+    }
+    output_table_close(&table);
+    return code == STRONGROOM_OK || code == STRONGROOM_END ? EXIT_DONE : invocation_fail(call);
+}
+
+int command_range(int argc, char **argv)
+{
+    static const struct action actions[] = {
+        {NULL, 0, 1, "from-key end limit keys-only count revision stale", list_records}, {0}};
+    return invocation_run(argc, argv, print_range_help, actions);
+}

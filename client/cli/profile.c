@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom profile: edits the file of profiles. A change locks its directory, and replaces the
+ * file in one step.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "client/cli/invocation.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define FILE_ADVICE     "mend the file, or name another one in STRONGROOM_PROFILES"
+
+static void print_help(void)
+{
+    fputs("usage: strongroom profile set PROFILE [OPTION]...\n"
+          "       strongroom profile use|delete PROFILE\n"
+          "       strongroom profile list|show [OPTION]...\n"
+          "\n"
+          "A profile keeps the options that name a cluster, and who we are. The environment goes\n"
+          "before the current profile. Options go before both, and so does a profile that is\n"
+          "named by --profile. An empty value stands for none.\n"
+          "\n"
+          "All profiles are in ~/.config/strongroom/profiles.json, or below XDG_CONFIG_HOME, or\n"
+          "in the file that STRONGROOM_PROFILES names. It holds paths, and no secret.\n"
+          "\n"
+          "  set     make a profile of the options that are given, or change these in it\n"
+          "  use     make it the current one\n"
+          "  delete  delete it\n"
+          "  list    print all profiles\n"
+          "  show    print the settings that a command would use now\n"
+          "\n" REMOTE_HELP,
+          stdout);
+}
+
+/* ---- Changes ---- */
+
+/* Make the directory of the file, and lock it. Returns its descriptor, or -1. */
+static int lock_directory(struct sr_err *err)
+{
+    char path[PATH_MAX] = "";
+    snprintf(path, sizeof(path), "%s", settings_path());
+    if (*path == 0) {
+        (void)sr_err_set(err, SR_INVALID, "HOME is not set");
+        return -1;
+    }
+    for (char *slash = path; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
+        *slash = 0;
+        (void)mkdir(path, 0700);
+    }
+    int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        (void)sr_err_errno(err, SR_IO, errno, "make the directory of %s", settings_path());
+        return -1;
+    }
+    (void)flock(fd, LOCK_EX); /* not every file system can */
+    return fd;
+}
+
+static int save_file(const json_t *file, struct sr_err *err)
+{
+    struct sr_buf text = {0};
+    size_t size = json_dumpb(file, NULL, 0, JSON_INDENT(2));
+    json_dumpb(file, (char *)sr_buf_extend(&text, size), size, JSON_INDENT(2));
+    sr_buf_append_u8(&text, '\n');
+    int status = sr_file_replace(settings_path(), text.data, text.size, err);
+    sr_buf_close(&text);
+    return status;
+}
+
+/* @edit returns an exit code, and tells its own failure. */
+static int change_file(struct invocation *call, int (*edit)(struct invocation *call, json_t *file),
+                       const char *done)
+{
+    struct sr_err err = {0};
+    int fd = lock_directory(&err);
+    json_t *file = fd < 0 ? NULL : settings_file(&err);
+    int code = file == NULL ? EXIT_FAILED : edit(call, file);
+    if (file == NULL || (code == EXIT_DONE && save_file(file, &err) != SR_OK)) {
+        code = output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s", err.text);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    if (code == EXIT_DONE) {
+        output_result(json_pack("{ss ss}", "done", done, "name", call->words[0]), "%s %s\n",
+                      call->words[0], done);
+    }
+    return code;
+}
+
+/* A path is made absolute. Its links are kept, since new certificates often come by them. */
+static json_t *setting_json(enum setting setting, const char *value)
+{
+    char here[PATH_MAX];
+    return setting_names[setting].is_path && *value != '/' && getcwd(here, sizeof(here)) != NULL
+               ? json_sprintf("%s/%s", here, value)
+               : json_string(value);
+}
+
+static int edit_settings(struct invocation *call, json_t *file)
+{
+    const char *name = call->words[0];
+    json_t *profiles = json_object_get(file, "profiles");
+    if (*name == 0 || name[strspn(name, NAME_CHARACTERS)] != 0) {
+        return output_failure(call->command, EXIT_USAGE, NULL,
+                              "a name has letters, digits, dots, dashes and underscores");
+    }
+    json_object_update_missing_new(profiles, json_pack("{s{}}", name));
+    json_t *profile = json_object_get(profiles, name);
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        const char *value = call->remote.settings[i];
+        const char *option = setting_names[i].option;
+        if (value != NULL && *value == 0) {
+            json_object_del(profile, option);
+        } else if (value != NULL &&
+                   json_object_set_new(profile, option, setting_json(i, value)) != 0) {
+            return output_failure(call->command, EXIT_USAGE, NULL, "--%s: not UTF-8", option);
+        }
+    }
+    return EXIT_DONE;
+}
+
+static int report_unknown(const struct invocation *call)
+{
+    return output_failure(call->command, EXIT_NOT_FOUND, "`strongroom profile list` has the names",
+                          "there is no profile %s", call->words[0]);
+}
+
+static void warn_if_set(const char *variable)
+{
+    if (getenv(variable) != NULL) {
+        fprintf(stderr, "strongroom profile use: %s goes before this profile: unset it\n",
+                variable);
+    }
+}
+
+static int edit_current(struct invocation *call, json_t *file)
+{
+    if (json_object_get(json_object_get(file, "profiles"), call->words[0]) == NULL) {
+        return report_unknown(call);
+    }
+    json_object_set_new(file, "current", json_string(call->words[0]));
+    warn_if_set("STRONGROOM_PROFILE");
+    for (size_t i = 0; i < SETTING_COUNT; i++) {
+        warn_if_set(setting_names[i].variable);
+    }
+    return EXIT_DONE;
+}
+
+static int edit_away(struct invocation *call, json_t *file)
+{
+    const char *current = json_string_value(json_object_get(file, "current"));
+    if (current != NULL && strcmp(current, call->words[0]) == 0) {
+        json_object_del(file, "current");
+    }
+    return json_object_del(json_object_get(file, "profiles"), call->words[0]) == 0
+               ? EXIT_DONE
+               : report_unknown(call);
+}
+
+static int set_profile(struct invocation *call)
+{
+    return change_file(call, edit_settings, "is saved");
+}
+
+static int use_profile(struct invocation *call)
+{
+    return change_file(call, edit_current, "is the current profile");
+}
+
+static int delete_profile(struct invocation *call)
+{
+    return change_file(call, edit_away, "is deleted");
+}
+
+/* ---- list, show ---- */
+
+static int list_profiles(struct invocation *call)
+{
+    static const char *const titles[] = {"NAME", "CURRENT", "ENDPOINTS"};
+    struct sr_err err = {0};
+    json_t *file = settings_file(&err);
+    if (file == NULL) {
+        return output_failure(call->command, EXIT_FAILED, FILE_ADVICE, "%s", err.text);
+    }
+    if (output_is_json()) {
+        json_object_set_new(file, "current", json_string(settings_current(file)));
+        output_object(json_incref(file));
+        return EXIT_DONE;
+    }
+    struct output_table table;
+    const char *name = NULL;
+    json_t *profile = NULL;
+    output_table_open(&table, titles, 3);
+    json_object_foreach (json_object_get(file, "profiles"), name, profile) {
+        const char *endpoints = json_string_value(json_object_get(profile, "endpoints"));
+        output_table_row(&table);
+        output_table_set(&table, 0, "%s", name);
+        output_table_set(&table, 1, "%s", strcmp(name, settings_current(file)) == 0 ? "yes" : "no");
+        output_table_set(&table, 2, "%s", endpoints != NULL ? endpoints : "-");
+    }
+    output_table_close(&table);
+    return EXIT_DONE;
+}
+
+static int show_settings(struct invocation *call)
+{
+    struct sr_err err = {0};
+    const char **values = call->remote.settings;
+    if (settings_complete(values, call->remote.profile, &err) != SR_OK) {
+        return output_failure(call->command, EXIT_USAGE, NULL, "%s", err.text);
+    }
+    json_t *object = json_object();
+    for (size_t i = 0; i < SETTING_COUNT; i++) {
+        output_result(NULL, "%-15s%s\n", setting_names[i].option,
+                      values[i] != NULL ? values[i] : "-");
+        if (values[i] != NULL) {
+            text_to_json(object, setting_names[i].option, strongroom_text(values[i]));
+        }
+    }
+    output_result(object, "");
+    return EXIT_DONE;
+}
+
+int command_profile(int argc, char **argv)
+{
+    static const struct action actions[] = {
+        {"set", 1, 1, "", set_profile},       {"use", 1, 1, "", use_profile},
+        {"delete", 1, 1, "", delete_profile}, {"list", 0, 0, "", list_profiles},
+        {"show", 0, 0, "", show_settings},    {0}};
+    return invocation_run(argc, argv, print_help, actions);
+}

@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A change must not be made twice. So the next endpoint is tried only if the one before was not
+ * reached or could not judge it, while reads go on after any failure. An error lists what each
+ * endpoint said.
+ */
+#include <string.h>
+
+#include "base/clock.h"
+#include "client/cli/commands.h"
+#include "client/cli/remote.h"
+#include "proto/message.h"
+
+#define SERVICE "/strongroom.v1.Cluster/"
+/* Between two tries while the cluster is not ready for a change. */
+#define PAUSE_MS 200
+
+/* ---- Failures ---- */
+
+static const char *grpc_code_name(int code)
+{
+    static const char *const names[] = {"OK",
+                                        "CANCELLED",
+                                        "UNKNOWN",
+                                        "INVALID_ARGUMENT",
+                                        "DEADLINE_EXCEEDED",
+                                        "NOT_FOUND",
+                                        "ALREADY_EXISTS",
+                                        "PERMISSION_DENIED",
+                                        "RESOURCE_EXHAUSTED",
+                                        "FAILED_PRECONDITION",
+                                        "ABORTED",
+                                        "OUT_OF_RANGE",
+                                        "UNIMPLEMENTED",
+                                        "INTERNAL",
+                                        "UNAVAILABLE",
+                                        "DATA_LOSS",
+                                        "UNAUTHENTICATED"};
+    return (size_t)code < sizeof(names) / sizeof(names[0]) ? names[code] : "?";
+}
+
+static bool is_error(const struct strongroom_result *answer, enum sr_api_error error)
+{
+    return answer->grpc_code == (int)sr_api_error_code(error) &&
+           strcmp(answer->message, sr_api_error_text(error)) == 0;
+}
+
+/* The library's own advice is for programmers. */
+const char *sr_remote_advice(const struct strongroom_result *result)
+{
+    switch (result->code) {
+    case STRONGROOM_OUTCOME_UNKNOWN:
+        return "look whether the change is there, before you make it again";
+    case STRONGROOM_ANSWER_LOST:
+        return "do not make the change again: read what is there now";
+    case STRONGROOM_TIMEOUT:
+        return "see with `strongroom status` whether there is a leader, or raise --timeout";
+    case STRONGROOM_UNAVAILABLE:
+        return result->grpc_code != 0 ? "look at `strongroom status`, and try again"
+                                      : "check that the nodes run, and the settings that "
+                                        "`strongroom profile show` prints";
+    case STRONGROOM_UNAUTHENTICATED:
+        return "check --user and the password; `strongroom user unlock` ends a lockout";
+    case STRONGROOM_DENIED:
+        return "act as somebody who may, with --user or --cert, or ask for the permission";
+    case STRONGROOM_NOT_FOUND:
+        return "check the name or id; a lease may have expired";
+    case STRONGROOM_COMPACTED:
+        return "ask for a later revision";
+    case STRONGROOM_EXPIRED:
+        return "stop the work that depends on it, and get a new lock or lease";
+    case STRONGROOM_INVALID:
+        return "correct the command; --help has more";
+    default:
+        return "remove that cause, and try again; `strongroom status` shows members and alarms";
+    }
+}
+
+int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
+{
+    return output_failure(remote->command,
+                          remote->code == STRONGROOM_OUTCOME_UNKNOWN ? EXIT_UNKNOWN : EXIT_FAILED,
+                          remote->advice, "%s", err->text);
+}
+
+/* Whether the same call may be tried at the next endpoint. */
+static bool may_go_on(const struct strongroom_result *answer, enum sr_remote_use use)
+{
+    bool is_unserved = answer->code == STRONGROOM_UNAVAILABLE || answer->code == STRONGROOM_TIMEOUT;
+    if ((is_unserved && answer->grpc_code == 0) || is_error(answer, SR_API_UNHEALTHY) ||
+        is_error(answer, SR_API_NOT_FOR_LEARNER)) {
+        return true;
+    }
+    return use != REMOTE_CHANGE &&
+           (is_unserved || answer->code == STRONGROOM_PROTOCOL ||
+            answer->code == STRONGROOM_OUTCOME_UNKNOWN || answer->grpc_code == SR_GRPC_UNAVAILABLE);
+}
+
+static void add_reason(struct sr_err *err, const struct sr_remote *remote,
+                       const struct strongroom_result *answer)
+{
+    size_t used = strlen(err->text);
+    char code[32] = "";
+    if (answer->grpc_code != 0) {
+        snprintf(code, sizeof(code), " (%s)", grpc_code_name(answer->grpc_code));
+    }
+    const char *named = answer->grpc_code == 0 ? strstr(answer->message, remote->answered) : NULL;
+    snprintf(err->text + used, sizeof(err->text) - used, "%s%s%s%s%s%s", used == 0 ? "" : "; ",
+             named != NULL ? "" : remote->answered, named != NULL ? "" : ": ",
+             named != NULL ? named : answer->message, code,
+             remote->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)" : "");
+    err->status = SR_REFUSED;
+}
+
+/* ---- Calls ---- */
+
+static ProtobufCMessage *take_answer(struct sr_remote *remote,
+                                     const struct strongroom_result *answer,
+                                     const ProtobufCMessageDescriptor *descriptor,
+                                     struct sr_err *err)
+{
+    struct sr_err reason = {0};
+    ProtobufCMessage *message =
+        sr_message_unpack(descriptor, &remote->arena, (const uint8_t *)answer->packed.data,
+                          answer->packed.size, &reason);
+    if (message == NULL) {
+        sr_err_set(err, SR_INVALID, "%s: the answer is not valid: %s", remote->answered,
+                   reason.text);
+    }
+    return message;
+}
+
+static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
+{
+    size_t size = protobuf_c_message_get_packed_size(request);
+    protobuf_c_message_pack(request, sr_buf_extend(out, size));
+}
+
+/* Whether the same call will soon work. A cluster that has just started has no record to change
+ * yet. And one that is removing a member does not remove another one meanwhile. Neither call had an
+ * effect. */
+static bool is_not_yet(const struct strongroom_result *answer)
+{
+    return is_error(answer, SR_API_CLUSTER_UNKNOWN) || is_error(answer, SR_API_MEMBER_LEAVING);
+}
+
+/* One call, and its result. */
+struct call {
+    struct sr_remote *remote;
+    char path[128];
+    enum sr_remote_use use;
+    struct sr_buf packed;
+    const ProtobufCMessageDescriptor *descriptor;
+    enum sr_grpc_code code;
+    bool is_not_yet;
+    bool may_have_happened; /* at any endpoint */
+};
+
+/* The caller frees the result. A client that has failed is not used again: it would back off. */
+static const struct strongroom_result *ask_one(struct call *call, const char *url)
+{
+    struct sr_remote *remote = call->remote;
+    const struct strongroom_result *result = NULL;
+    if (remote->client == NULL || remote->code != STRONGROOM_OK ||
+        strcmp(remote->client_url, url) != 0) {
+        struct strongroom_config config = sr_remote_config(remote);
+        config.endpoints = url;
+        config.only_endpoints = true;
+        config.silence_ms = remote->timeout_ms;
+        strongroom_close(remote->client);
+        sr_free(remote->client_url);
+        remote->client_url = sr_strdup(url);
+        if (strongroom_open(&config, &remote->client, &result) != STRONGROOM_OK) {
+            return result;
+        }
+        strongroom_result_free(result);
+    }
+    struct strongroom_options options = {.flags = STRONGROOM_FAIL_FAST};
+    options.flags |= call->use == REMOTE_READ ? STRONGROOM_REPEATABLE : 0;
+    (void)strongroom_call(remote->client, call->path, text_of(&call->packed), &options, &result);
+    return result;
+}
+
+static ProtobufCMessage *ask_in_turn(struct call *call, struct sr_err *err)
+{
+    struct sr_remote *remote = call->remote;
+    ProtobufCMessage *message = NULL;
+    bool go_on = true;
+    err->text[0] = 0;
+    for (size_t i = 0; i < remote->endpoint_count && go_on; i++) {
+        remote->answered = remote->endpoints[i];
+        const struct strongroom_result *answer = ask_one(call, remote->answered);
+        bool is_answered = answer->code == STRONGROOM_OK || answer->grpc_code != 0;
+        call->code = is_answered ? (enum sr_grpc_code)answer->grpc_code : SR_GRPC_UNAVAILABLE;
+        call->is_not_yet = is_not_yet(answer);
+        call->may_have_happened |= answer->code == STRONGROOM_OUTCOME_UNKNOWN;
+        remote->code = answer->code;
+        remote->advice = NULL;
+        go_on = false;
+        if (answer->code == STRONGROOM_OK) {
+            message = take_answer(remote, answer, call->descriptor, err);
+        } else {
+            add_reason(err, remote, answer);
+            remote->advice = sr_remote_advice(answer);
+            go_on = may_go_on(answer, call->use) && !call->is_not_yet;
+        }
+        strongroom_result_free(answer);
+    }
+    return message;
+}
+
+static uint64_t now_ms(void)
+{
+    return sr_clock_monotonic_ns() / 1000000;
+}
+
+ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
+                                 enum sr_remote_use use, const ProtobufCMessage *request,
+                                 const ProtobufCMessageDescriptor *answer_descriptor,
+                                 enum sr_grpc_code *ret_code, struct sr_err *err)
+{
+    struct call call = {.remote = remote, .use = use, .descriptor = answer_descriptor};
+    snprintf(call.path, sizeof(call.path), "%s%s", *method == '/' ? "" : SERVICE, method);
+    pack_request(&call.packed, request);
+    uint64_t deadline_ms = now_ms() + remote->timeout_ms;
+    ProtobufCMessage *message = ask_in_turn(&call, err);
+    /* The last try gets all of the timeout, too: cut short, its outcome would be unknown. */
+    while (message == NULL && call.is_not_yet && now_ms() + PAUSE_MS < deadline_ms) {
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+        message = ask_in_turn(&call, err);
+    }
+    if (message == NULL && call.may_have_happened) {
+        remote->code = STRONGROOM_OUTCOME_UNKNOWN;
+    }
+    if (ret_code != NULL) {
+        *ret_code = call.code;
+    }
+    sr_buf_wipe(&call.packed);
+    return message;
+}

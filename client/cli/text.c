@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The C library knows which characters are printable, and how wide. It is asked in the locale
+ * C.UTF-8, whatever the user's is, so that the output is the same everywhere.
+ */
+#include "client/cli/text.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <locale.h>
+#include <string.h>
+#include <wchar.h>
+
+#include "base/base64.h"
+
+struct strongroom_bytes text_of(const struct sr_buf *buf)
+{
+    return (struct strongroom_bytes){(const char *)buf->data, buf->size};
+}
+
+/* Such characters make a terminal show other ones in another order. */
+static bool changes_direction(wchar_t character)
+{
+    return (character >= 0x202a && character <= 0x202e) ||
+           (character >= 0x2066 && character <= 0x2069);
+}
+
+static size_t escape_byte(char byte, struct sr_buf *out)
+{
+    char hex[8];
+    snprintf(hex, sizeof(hex), "\\x%02x", (unsigned char)byte);
+    const char *text = byte == '\n' ? "\\n" : byte == '\t' ? "\\t" : byte == '\\' ? "\\\\" : hex;
+    sr_buf_append(out, text, strlen(text));
+    return strlen(text);
+}
+
+size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out)
+{
+    static locale_t utf8; /* if the system lacks it, all but ASCII is escaped */
+    utf8 = utf8 != NULL ? utf8 : newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    locale_t before = uselocale(utf8);
+    size_t width = 0;
+    for (size_t at = 0; at < bytes.size;) {
+        wchar_t character = (unsigned char)bytes.data[at];
+        size_t left = bytes.size - at;
+        size_t size =
+            character < 0x80 ? 1 : mbrtowc(&character, bytes.data + at, left, &(mbstate_t){0});
+        int columns =
+            keeps_lines && (character == '\n' || character == '\t') ? 0 : wcwidth(character);
+        if (size > left || columns < 0 || character == 0 || character == '\\' ||
+            changes_direction(character)) {
+            width += escape_byte(bytes.data[at++], out);
+        } else {
+            sr_buf_append(out, bytes.data + at, size);
+            at += size;
+            width += (size_t)columns;
+        }
+    }
+    uselocale(before);
+    return width;
+}
+
+void text_print(struct strongroom_bytes bytes, bool keeps_lines)
+{
+    struct sr_buf text = {0};
+    text_escape(bytes, keeps_lines, &text);
+    sr_buf_append_u8(&text, 0);
+    fputs((const char *)text.data, stdout);
+    sr_buf_close(&text);
+}
+
+bool text_to_number(const char *text, int64_t least, int64_t most, int64_t *ret)
+{
+    char *end = NULL;
+    errno = 0;
+    *ret = strtoll(text, &end, 10);
+    return errno == 0 && end != text && *end == 0 && *ret >= least && *ret <= most;
+}
+
+bool text_to_lease(const char *text, int64_t *ret)
+{
+    size_t digits = strspn(text, "0123456789abcdefABCDEF");
+    *ret = (int64_t)strtoull(text, NULL, 16);
+    return digits >= 1 && digits <= 16 && text[digits] == 0;
+}
+
+static bool has_control_byte(struct strongroom_bytes bytes)
+{
+    for (size_t i = 0; i < bytes.size; i++) {
+        unsigned char byte = (unsigned char)bytes.data[i];
+        if ((byte < ' ' && byte != '\n' && byte != '\r' && byte != '\t') || byte == 0x7f) {
+            return true;
+        }
+    }
+    return false;
+}
+
+json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes bytes)
+{
+    /* Jansson refuses what is not UTF-8. */
+    json_t *text =
+        has_control_byte(bytes) ? NULL : json_stringn(bytes.size > 0 ? bytes.data : "", bytes.size);
+    if (text != NULL) {
+        json_object_set_new(object, name, text);
+        return object;
+    }
+    char other[32];
+    struct sr_buf coded = {0};
+    snprintf(other, sizeof(other), "%s_base64", name);
+    sr_base64_encode((struct sr_bytes){(const uint8_t *)bytes.data, bytes.size}, &coded);
+    json_object_set_new(object, other, json_stringn((const char *)coded.data, coded.size));
+    sr_buf_close(&coded);
+    return object;
+}
+
+int text_from_json(const json_t *object, const char *name, struct sr_buf *out, struct sr_err *err)
+{
+    char other[32];
+    snprintf(other, sizeof(other), "%s_base64", name);
+    const json_t *plain = json_object_get(object, name);
+    const json_t *coded = json_object_get(object, other);
+    sr_buf_clear(out);
+    if (json_is_string(plain) && coded == NULL) {
+        sr_buf_append(out, json_string_value(plain), json_string_length(plain));
+        return SR_OK;
+    }
+    if (!json_is_string(coded) || plain != NULL) {
+        return sr_err_set(err, SR_INVALID, "it needs either \"%s\" or \"%s\", as a string", name,
+                          other);
+    }
+    return sr_base64_decode(sr_json_utf8(coded), out)
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "\"%s\" is not base64", other);
+}
+
+json_t *text_json_id(uint64_t id)
+{
+    return json_sprintf("%" PRIx64, id);
+}
