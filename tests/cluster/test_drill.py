@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 from cluster import ROOT, STRONGROOM, wait_for
+from command import findings
 from test_offsite import DAY_MS, Shipping
 
 
@@ -148,6 +149,9 @@ def test_a_machine_with_nothing_but_the_recovery_key(drilling):
     wait_for(lambda: there.status()["changes"].get("revision") == revision, "all to be shipped")
     said = there.drill("--no-proof").stdout
     assert f"up to revision {revision}\n" in said and "as was signed" in said
+    assert findings(there.drill("--no-proof", "-o", "json"))["restored"]["revision"] == revision
+    verified = findings(cluster.strongroom("verify", "--from", f"file://{there.target}", "--json"))
+    assert verified["verified"]["snapshots"] > 0 and "fault" not in verified
     assert not list(there.target.glob("*/proofs/*"))
     fingerprint = there.command("status", nodes=there.running())["fingerprint"]
     assert f"signed by      {fingerprint}\n" in there.drill("--signed-by", fingerprint).stdout

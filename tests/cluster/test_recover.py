@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 from cluster import PATIENCE_S, STRONGROOM, wait_for
+from command import findings
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from test_failures import everything, wait_equal
 
@@ -74,6 +75,7 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
 
     result = recover(cluster, first, left, "--report")
     assert result.returncode == 0, result.stderr
+    assert set(findings(recover(cluster, first, left, "--report", "--json"))) == {"survivor", "best"}
     assert "may be lost" in result.stdout and not first.data_dir.exists()
 
     result = recover(cluster, first, left)

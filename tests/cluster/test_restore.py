@@ -14,6 +14,7 @@ import time
 import grpc
 import pytest
 from cluster import PATIENCE_S, STRONGROOM, Cluster, wait_for
+from command import findings
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from test_failures import everything, wait_equal
 
@@ -136,6 +137,7 @@ def test_a_cluster_comes_back_from_what_it_shipped(shipped):
     assert result.returncode == 0, result.stderr
     assert f"up to        revision {revision}" in result.stdout
     fingerprint = re.search(r"SHA256:[0-9a-f]{64}", result.stdout).group()
+    assert findings(shipped.restore("--dry-run", "-o", "json"))["plan"]["revision"] == revision
     assert listing(shipped.path) == files  # nothing was changed, or made
     assert not node.data_dir.exists()
 
