@@ -20,21 +20,20 @@
 
 #define GENERATIONS_MAX 1024
 
-static int report_no_start(const char *program)
+static int report_no_start(const char *who, const char *program)
 {
-    return output_failure("strongroom lock", errno == ENOENT ? 127 : 126,
-                          "check that the command runs without the lock", "%s: %s", program,
-                          strerror(errno));
+    return output_failure(who, errno == ENOENT ? 127 : 126, "check that the command runs by itself",
+                          "%s: %s", program, strerror(errno));
 }
 
-void job_start(struct job *job, char **argv, const sigset_t *blocked)
+void job_start(struct job *job, const char *who, char **argv, const sigset_t *blocked)
 {
     pid_t parent = getpid();
     (void)signal(SIGCHLD, SIG_DFL); /* where it is ignored, exit codes get lost */
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     *job = (struct job){.pid = fork()};
     if (job->pid < 0) {
-        *job = (struct job){.exit_code = report_no_start(argv[0])};
+        *job = (struct job){.exit_code = report_no_start(who, argv[0])};
     } else if (job->pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (getppid() != parent) {
@@ -43,7 +42,7 @@ void job_start(struct job *job, char **argv, const sigset_t *blocked)
         umask(callers_umask);
         sigprocmask(SIG_SETMASK, blocked, NULL);
         execvp(argv[0], argv);
-        _exit(report_no_start(argv[0]));
+        _exit(report_no_start(who, argv[0]));
     }
 }
 

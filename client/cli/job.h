@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Runs a command so that it can be ended with all that it has started. A process has one job, and
- * no other children or threads.
+ * no threads. Its other children count as processes of the job.
  */
 #ifndef SR_CLIENT_CLI_JOB_H
 #define SR_CLIENT_CLI_JOB_H
@@ -15,9 +15,9 @@ struct job {
     int exit_code; /* once it has ended, as a shell gives it */
 };
 
-/* Start @argv, with the signals of @blocked blocked. If that fails, it is told on standard error,
- * and the job ends with 126 or 127. The command is killed if this process dies. */
-void job_start(struct job *job, char **argv, const sigset_t *blocked);
+/* Start @argv, with the signals of @blocked blocked. If that fails, @who tells it on standard
+ * error, and the job ends with 126 or 127. The command is killed if this process dies. */
+void job_start(struct job *job, const char *who, char **argv, const sigset_t *blocked);
 /* Take note of the processes that have ended. Returns whether any is left. It does not wait. */
 bool job_reap(struct job *job);
 /* Send the signal @number to all processes of the job. */

@@ -191,7 +191,8 @@ static int run_job(struct holder *holder)
     bool is_held = is_safe(holder);
     if (is_held) {
         export_lock(&holder->lock);
-        job_start(&holder->job, holder->call->words + 1, &holder->blocked_before);
+        job_start(&holder->job, "strongroom lock", holder->call->words + 1,
+                  &holder->blocked_before);
     }
     while (is_held && holder->job.pid > 0) {
         take_turn(holder);

@@ -51,6 +51,7 @@ const struct command commands[] = {
     {"role", command_role, "manage roles and their permissions"},
     {"auth", command_auth, "turn authentication on or off"},
     {"profile", command_profile, "keep the settings for each cluster under a name"},
+    {"dev", command_dev, "run a throw-away node, for development and tests"},
     {"keygen", command_keygen, "make a master key for a node"},
     {"pki", command_pki, "make a certificate authority, and certificates for nodes and clients"},
     {"status", command_status,
@@ -119,7 +120,10 @@ int command_help(int argc, char **argv)
 int main(int argc, char **argv)
 {
     callers_umask = umask(077);
-    sr_secret_protect_process();
+    /* dev has no secret of worth, and a developer's command would inherit the ban on core dumps. */
+    if (argc < 2 || strcmp(argv[1], "dev") != 0) {
+        sr_secret_protect_process();
+    }
     if (argc < 2) {
         print_help(stderr);
         return EXIT_USAGE;

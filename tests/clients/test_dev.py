@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`strongroom dev` gives a node that works, and leaves nothing behind."""
+
+import os
+import pathlib
+import shutil
+import signal
+import urllib.request
+
+import pytest
+from cluster import STRONGROOM, STRONGROOMD, free_port, wait_for
+from dev_node import dev_node, run, running
+
+
+def is_gone(pid):
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] in "ZX"
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+def test_leases_and_users_work_once_it_is_ready(tmp_path, record_property):
+    with dev_node(tmp_path) as (_, told):
+        for command in ("lease grant 60", "user add root --no-password", "user grant-role root root",
+                        "auth enable", "put a b"):
+            run("etcdctl", *command.split(), env=told["environment"])
+        run(STRONGROOM, "status", env=told["environment"])
+        urllib.request.urlopen(told["admin_url"] + "/readyz").close()
+    record_property("figures", f"ready after {told['ready_ms']} ms")
+
+
+def test_a_shell_takes_what_it_prints(tmp_path):
+    odd = tmp_path / "it's \"$odd\": \\ #é"
+    odd.mkdir()
+    env = {"TMPDIR": odd, "ETCDCTL_USER": "of:another-cluster", "STRONGROOM_PROFILE": "production"}
+    with running(STRONGROOM, "dev", env=env) as process:
+        lines = ""
+        while (line := process.stdout.readline()) and not line.startswith("#"):
+            lines += line
+        lines += f"etcdctl put a b; '{STRONGROOM}' get a; echo $ETCDCTL_USER"
+        assert run("sh", "-ec", lines, env=env).stdout == "OK\nb\n"
+
+
+def test_nothing_is_left_after_ctrl_c(tmp_path):
+    with dev_node(tmp_path) as (process, told):
+        assert list(tmp_path.iterdir()) == [pathlib.Path(told["directory"])]
+        os.killpg(process.pid, signal.SIGINT)
+        assert process.wait() == 0
+        assert is_gone(told["node_pid"]) and not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("kill", [os.kill, os.killpg])
+def test_nothing_is_left_after_kill_9(tmp_path, kill):
+    with dev_node(tmp_path) as (process, told):
+        kill(process.pid, signal.SIGKILL)
+        wait_for(lambda: is_gone(told["node_pid"]) and not list(tmp_path.iterdir()), "all to be gone")
+
+
+def test_it_fails_when_its_node_dies(tmp_path):
+    with dev_node(tmp_path) as (process, told):
+        os.kill(told["node_pid"], signal.SIGKILL)
+        assert process.wait() == 1 and not list(tmp_path.iterdir())
+
+
+def test_a_port_is_given_once(tmp_path):
+    port = free_port()
+    with dev_node(tmp_path, port) as (_, told):
+        assert told["environment"]["STRONGROOM_ENDPOINTS"] == f"https://127.0.0.1:{port}"
+        assert "--port 0" in run(STRONGROOM, "dev", f"--port={port}", code=1, env={"TMPDIR": tmp_path}).stderr
+        assert len(list(tmp_path.iterdir())) == 1
+
+
+def test_a_command_runs_as_it_would_without(tmp_path):
+    script = "cat; umask; ulimit -Hc; ls /proc/self/fd; exec grep -E 'Sig(Blk|Ign)' /proc/self/status"
+    done = run(STRONGROOM, "dev", "--", "bash", "-c", "etcdctl put a b;" + script, input="in\n",
+               env={"TMPDIR": tmp_path})
+    assert (done.stdout, done.stderr) == ("OK\n" + run("bash", "-c", script, input="in\n").stdout, "")
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("command, code", [(["sh", "-c", "kill -9 $$"], 137), (["/no/such"], 127)])
+def test_exit_codes_are_those_of_a_shell(command, code):
+    run(STRONGROOM, "dev", "--", *command, code=code)
+
+
+def test_a_command_gets_the_signal_and_keeps_its_node():
+    script = "trap 'etcdctl put a b; exit 7' TERM; echo up; while sleep 0.1; do :; done"
+    with running(STRONGROOM, "dev", "--", "sh", "-c", script) as process:
+        assert process.stdout.readline() == "up\n"
+        process.terminate()
+        assert (process.stdout.read(), process.wait()) == ("OK\n", 7)
+
+
+def test_where_it_looks_for_the_node(tmp_path):
+    (tmp_path / "bin").mkdir()
+    command = (shutil.copy(STRONGROOM, tmp_path / "bin"), "dev", "--", "/bin/true")
+    assert "build or install" in run(*command, env={"PATH": "/none"}, code=1).stderr
+    path = {"PATH": f"/none:{STRONGROOMD.parent}"}
+    run(*command, env=path)
+    (tmp_path / "bin" / "strongroomd").symlink_to("/bin/false")
+    assert "the node has ended" in run(*command, env=path, code=1).stderr
+
+
+@pytest.mark.parametrize("words", ["--port 65536", "--port=", "--port -1", "-o xml"])
+def test_wrong_usage(words):
+    assert run(STRONGROOM, "dev", *words.split(), code=2).stderr
