@@ -1,0 +1,10 @@
+# Programs that use libstrongroom as any application does: by its public header alone.
+function(strongroom_example name)
+    add_executable(${name} ${ARGN})
+    target_link_libraries(${name} PRIVATE strongroom_options strongroom_shared)
+endfunction()
+
+strongroom_example(election election.c)
+strongroom_example(bulk-import bulk_import.c)
+strongroom_example(care-service care/changes.c care/main.c care/page.c care/records.c)
+target_link_libraries(care-service PRIVATE PkgConfig::libmicrohttpd PkgConfig::jansson)

@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A bulk import with progress: many asynchronous calls, on the program's own event loop.
+ *
+ *     bulk-import FILE
+ *
+ * Each line of FILE is a key, a tab and a value. Calls that are under way together take effect in
+ * any order, so no key should be there twice. The import stops at the first failure, and may be run
+ * again. There is one thread, so nothing needs a lock.
+ */
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strongroom.h>
+#include <unistd.h>
+
+#define UNDER_WAY_MAX  256 /* enough to keep a cluster busy; it bounds our memory */
+#define PROGRESS_EVERY 1000
+
+struct import {
+    struct strongroom *client;
+    size_t under_way;
+    size_t stored;
+    bool has_failed;
+};
+
+/* What a completion has to know of its call. */
+struct put {
+    struct import *import;
+    size_t line;
+};
+
+static void fail(struct import *import, size_t line, const char *message, const char *advice)
+{
+    if (!import->has_failed) {
+        fprintf(stderr, "bulk-import: line %zu: %s; %s\n", line, message, advice);
+    }
+    import->has_failed = true;
+}
+
+static void on_put(void *arg, const struct strongroom_result *result)
+{
+    struct put *put = arg;
+    struct import *import = put->import;
+    import->under_way--;
+    if (result->code != STRONGROOM_OK) {
+        fail(import, put->line, result->message, result->advice);
+    } else if (++import->stored % PROGRESS_EVERY == 0) {
+        fprintf(stderr, "%zu so far%c", import->stored, isatty(STDERR_FILENO) ? '\r' : '\n');
+    }
+    free(put);
+}
+
+/* The library copies key and value, so the caller may use @text again at once. */
+static void begin_put(struct import *import, size_t line, const char *text, size_t size)
+{
+    const char *tab = memchr(text, '\t', size);
+    if (tab == NULL) {
+        fail(import, line, "it has no tab", "put one between key and value");
+        return;
+    }
+    struct put *put = malloc(sizeof(*put));
+    if (put == NULL) {
+        fail(import, line, "no memory", "run it again");
+        return;
+    }
+    *put = (struct put){import, line};
+    const struct strongroom_bytes key = {text, (size_t)(tab - text)};
+    const struct strongroom_bytes value = {tab + 1, size - key.size - 1};
+    const struct strongroom_options options = {.done = on_put, .arg = put};
+    const struct strongroom_result *refusal;
+    import->under_way++;
+    if (strongroom_put(import->client, key, value, &options, &refusal) != STRONGROOM_OK) {
+        on_put(put, refusal); /* the call has not begun, so the library will not do this */
+        strongroom_result_free(refusal);
+    }
+}
+
+/* The event loop. A server would add the descriptor to the loop that it has. */
+static void run_until(struct import *import, size_t under_way)
+{
+    struct pollfd library = {.fd = strongroom_fd(import->client), .events = POLLIN};
+    while (import->under_way > under_way) {
+        poll(&library, 1, -1);
+        strongroom_dispatch(import->client);
+    }
+}
+
+static void import_file(struct import *import, FILE *file)
+{
+    char *text = NULL;
+    size_t room = 0;
+    size_t line = 1;
+    ssize_t size;
+    while (!import->has_failed && (size = getline(&text, &room, file)) > 0) {
+        begin_put(import, line++, text, (size_t)size - (text[size - 1] == '\n'));
+        run_until(import, UNDER_WAY_MAX - 1);
+    }
+    if (!feof(file)) {
+        fail(import, line, "it cannot be read", "check the file");
+    }
+    free(text);
+    run_until(import, 0);
+    printf("%zu records imported\n", import->stored);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 2) {
+        fputs("usage: bulk-import FILE\n", stderr);
+        return 2;
+    }
+    FILE *file = fopen(argv[1], "r");
+    if (file == NULL) {
+        perror(argv[1]);
+        return 1;
+    }
+    const struct strongroom_config config = {.from_environment = true, .own_loop = true};
+    const struct strongroom_result *result;
+    struct import import = {0};
+    if (strongroom_open(&config, &import.client, &result) == STRONGROOM_OK) {
+        import_file(&import, file);
+    } else {
+        fprintf(stderr, "bulk-import: %s; %s\n", result->message, result->advice);
+        import.has_failed = true;
+    }
+    strongroom_result_free(result);
+    strongroom_close(import.client);
+    fclose(file);
+    return import.has_failed ? 1 : 0;
+}

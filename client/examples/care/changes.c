@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Pushes changes to a page: a watch becomes server-sent events. The id of an event is its revision.
+ * A browser that connects again sends the last one, to any instance, and misses nothing.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "care.h"
+
+#define QUIET_MS_MAX 15000 /* only a write tells us that a browser has gone */
+
+struct feed {
+    struct strongroom_stream *watch;
+    char *text; /* the events that are being sent */
+    size_t size;
+    size_t sent;
+    bool has_ended;
+};
+
+static void print_event(FILE *out, const struct strongroom_record *record)
+{
+    json_t *entry = entry_of(record);
+    if (entry != NULL) {
+        fprintf(out, "id: %" PRId64 "\ndata: ", record->mod_revision);
+        json_dumpf(entry, out, JSON_COMPACT);
+        fputs("\n\n", out);
+        json_decref(entry);
+    }
+}
+
+/* Wait for more text. False: no memory. */
+static bool refill(struct feed *feed)
+{
+    free(feed->text);
+    *feed = (struct feed){.watch = feed->watch};
+    FILE *out = open_memstream(&feed->text, &feed->size);
+    if (out == NULL) {
+        return false;
+    }
+    const struct strongroom_options options = {.timeout_ms = QUIET_MS_MAX};
+    const struct strongroom_result *result;
+    enum strongroom_code code = strongroom_next(feed->watch, &options, &result);
+    for (size_t i = 0; i < result->event_count; i++) {
+        print_event(out, &result->events[i].record);
+    }
+    strongroom_result_free(result);
+    if (code == STRONGROOM_TIMEOUT) {
+        fputs(": quiet\n\n", out);
+    } else if (code == STRONGROOM_COMPACTED) {
+        fputs("event: compacted\ndata: read the record again\n\n", out);
+    }
+    feed->has_ended = code != STRONGROOM_OK && code != STRONGROOM_TIMEOUT;
+    return fclose(out) == 0;
+}
+
+static ssize_t on_read(void *arg, uint64_t position, char *buffer, size_t room)
+{
+    struct feed *feed = arg;
+    (void)position;
+    while (feed->sent == feed->size) {
+        if (feed->has_ended || !refill(feed)) {
+            return MHD_CONTENT_READER_END_OF_STREAM;
+        }
+    }
+    size_t size = feed->size - feed->sent < room ? feed->size - feed->sent : room;
+    memcpy(buffer, feed->text + feed->sent, size);
+    feed->sent += size;
+    return (ssize_t)size;
+}
+
+static void on_close(void *arg)
+{
+    struct feed *feed = arg;
+    strongroom_stream_close(feed->watch);
+    free(feed->text);
+    free(feed);
+}
+
+struct reply follow_changes(const struct person *person, int64_t revision)
+{
+    struct reply reply = {.status = MHD_HTTP_OK};
+    struct feed *feed = calloc(1, sizeof(*feed));
+    if (feed != NULL) {
+        reply.response =
+            MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 4096, on_read, feed, on_close);
+    }
+    if (reply.response == NULL) {
+        free(feed);
+        return reply;
+    }
+    MHD_add_response_header(reply.response, "Content-Type", "text/event-stream");
+
+    const struct strongroom_options options = {.flags = STRONGROOM_PREFIX, .revision = revision};
+    const struct strongroom_result *result;
+    if (strongroom_watch(person->client, strongroom_text(person->prefix), &feed->watch, &options,
+                         &result) != STRONGROOM_OK) {
+        MHD_destroy_response(reply.response);
+        reply = reply_failure(result);
+    }
+    strongroom_result_free(result);
+    return reply;
+}

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * care-service PORT: the HTTP side of the service that care.h describes. Port 0 is a free one.
+ */
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "care.h"
+
+#define CONNECTIONS_MAX  256
+#define IDLE_SECONDS_MAX 60
+
+struct body {
+    size_t size; /* as it was sent, which may be more than fits */
+    char data[65536];
+};
+
+/* ---- Replies ---- */
+
+static struct reply reply_text(unsigned status, const char *type, const char *text)
+{
+    struct reply reply = {.status = status};
+    if (text != NULL) {
+        reply.response = MHD_create_response_from_buffer(strlen(text), (void *)(uintptr_t)text,
+                                                         MHD_RESPMEM_MUST_COPY);
+    }
+    if (reply.response != NULL) {
+        MHD_add_response_header(reply.response, "Content-Type", type);
+    }
+    return reply;
+}
+
+struct reply reply_json(unsigned status, json_t *body)
+{
+    char *text = json_dumps(body, 0);
+    struct reply reply = reply_text(status, "application/json", text);
+    free(text);
+    json_decref(body);
+    return reply;
+}
+
+struct reply reply_error(unsigned status, const char *message)
+{
+    return reply_json(status, json_pack("{ss}", "error", message));
+}
+
+struct reply reply_failure(const struct strongroom_result *result)
+{
+    /* These texts have no key and no value in them, so they may be logged. */
+    fprintf(stderr, "care-service: %s: %s; %s\n", result->endpoint, result->message,
+            result->advice);
+    if (result->code == STRONGROOM_OUTCOME_UNKNOWN || result->code == STRONGROOM_ANSWER_LOST) {
+        return reply_error(MHD_HTTP_GATEWAY_TIMEOUT, "it may have been saved: read the record");
+    }
+    return reply_error(MHD_HTTP_SERVICE_UNAVAILABLE, "nothing was changed: try again later");
+}
+
+/* ---- Requests ---- */
+
+/* -1: @text is no number of up to 18 digits. */
+static int64_t number_of(const char *text)
+{
+    size_t digits = strspn(text, "0123456789");
+    return digits >= 1 && digits <= 18 && text[digits] == 0 ? strtoll(text, NULL, 10) : -1;
+}
+
+/* The entry for @body, which the caller frees. NULL: @body is not as it should be. */
+static char *make_entry(const struct body *body)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    json_int_t now_ms = (json_int_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    json_t *json = json_loadb(body->data, body->size, 0, NULL);
+    char *entry = NULL;
+    if (json_unpack_ex(json, NULL, JSON_VALIDATE_ONLY, "{ssss!}", "carer", "text") == 0 &&
+        json_object_set_new(json, "at", json_integer(now_ms)) == 0) {
+        entry = json_dumps(json, JSON_COMPACT);
+    }
+    json_decref(json);
+    return entry;
+}
+
+static struct reply route_write(const struct person *person, const char *method, const char *path,
+                                const struct body *body)
+{
+    bool is_note = strcmp(method, "POST") == 0 && strcmp(path, "/notes") == 0;
+    bool is_plan = strcmp(method, "PUT") == 0 && strncmp(path, "/plan/", 6) == 0;
+    int64_t version = is_plan ? number_of(path + 6) : 0;
+    if (!is_note && version < 1) {
+        return reply_error(MHD_HTTP_NOT_FOUND, "no such path");
+    }
+    if (body->size > sizeof(body->data)) {
+        return reply_error(MHD_HTTP_CONTENT_TOO_LARGE, "body: send 64 KiB at most");
+    }
+    char *entry = make_entry(body);
+    if (entry == NULL) {
+        return reply_error(MHD_HTTP_BAD_REQUEST, "body: send JSON with the strings carer and text");
+    }
+    struct reply reply = is_note ? add_note(person, entry) : revise_plan(person, version, entry);
+    free(entry);
+    return reply;
+}
+
+static struct reply route_read(const struct person *person, struct MHD_Connection *connection,
+                               const char *path)
+{
+    if (*path == 0) {
+        const char *at = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "at");
+        int64_t at_ms = at != NULL ? number_of(at) : INT64_MAX;
+        return at_ms >= 0 ? read_record(person, at_ms)
+                          : reply_error(MHD_HTTP_BAD_REQUEST, "at: say milliseconds since 1970");
+    }
+    if (strcmp(path, "/changes") != 0) {
+        return reply_error(MHD_HTTP_NOT_FOUND, "no such path");
+    }
+    const char *seen = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Last-Event-ID");
+    if (seen == NULL) {
+        seen = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "after");
+    }
+    if (seen != NULL && number_of(seen) < 0) {
+        return reply_error(MHD_HTTP_BAD_REQUEST, "after: say a revision");
+    }
+    return follow_changes(person, seen != NULL ? number_of(seen) + 1 : 0);
+}
+
+static struct reply route(struct strongroom *client, struct MHD_Connection *connection,
+                          const char *method, const char *url, const struct body *body)
+{
+    bool is_get = strcmp(method, "GET") == 0;
+    if (is_get && strcmp(url, "/") == 0) {
+        return reply_text(MHD_HTTP_OK, "text/html", page);
+    }
+    char id[65]; /* it has no slash, so nobody's prefix lies below another's */
+    int end = 0;
+    if (sscanf(url, "/people/%64[a-z0-9-]%n", id, &end) != 1) {
+        return reply_error(MHD_HTTP_NOT_FOUND, "name a person by 1 to 64 of a-z, 0-9 and '-'");
+    }
+    struct person person = {.client = client};
+    snprintf(person.prefix, sizeof(person.prefix), "care/%s/", id);
+    return is_get ? route_read(&person, connection, url + end)
+                  : route_write(&person, method, url + end, body);
+}
+
+/* libmicrohttpd calls this for the headers, for each piece of the body, and at its end. */
+static enum MHD_Result on_request(void *client, struct MHD_Connection *connection, const char *url,
+                                  const char *method, const char *version, const char *piece,
+                                  size_t *piece_size, void **state)
+{
+    struct body *body = *state;
+    (void)version;
+    if (body == NULL) {
+        *state = calloc(1, sizeof(*body));
+        return *state != NULL ? MHD_YES : MHD_NO;
+    }
+    if (*piece_size > 0) {
+        if (body->size + *piece_size <= sizeof(body->data)) {
+            memcpy(body->data + body->size, piece, *piece_size);
+        }
+        body->size += *piece_size;
+        *piece_size = 0;
+        return MHD_YES;
+    }
+    struct reply reply = route(client, connection, method, url, body);
+    if (reply.response == NULL) {
+        return MHD_NO;
+    }
+    MHD_add_response_header(reply.response, "Cache-Control", "no-store");
+    enum MHD_Result queued = MHD_queue_response(connection, reply.status, reply.response);
+    MHD_destroy_response(reply.response);
+    return queued;
+}
+
+static void on_completed(void *arg, struct MHD_Connection *connection, void **state,
+                         enum MHD_RequestTerminationCode why)
+{
+    (void)arg, (void)connection, (void)why;
+    free(*state);
+}
+
+/* ---- The process ---- */
+
+/* Serve until one of @stop comes. Returns the exit code. */
+static int serve(struct strongroom *client, uint16_t port, const sigset_t *stop)
+{
+    struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct MHD_Daemon *server = MHD_start_daemon(
+        MHD_USE_THREAD_PER_CONNECTION | MHD_USE_AUTO_INTERNAL_THREAD, port, NULL, NULL, on_request,
+        client, MHD_OPTION_SOCK_ADDR, &address, MHD_OPTION_NOTIFY_COMPLETED, on_completed, NULL,
+        MHD_OPTION_CONNECTION_LIMIT, CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT,
+        IDLE_SECONDS_MAX, MHD_OPTION_END);
+    if (server == NULL) {
+        fprintf(stderr, "care-service: cannot listen on port %d; take another\n", port);
+        return 1;
+    }
+    printf("http://127.0.0.1:%d\n", MHD_get_daemon_info(server, MHD_DAEMON_INFO_BIND_PORT)->port);
+    fflush(stdout);
+    int number;
+    sigwait(stop, &number);
+    strongroom_shutdown(client); /* wakes the threads that wait for changes */
+    MHD_stop_daemon(server);
+    return 0;
+}
+
+int main(int argc, char **argv)
+{
+    int64_t port = argc == 2 ? number_of(argv[1]) : -1;
+    if (port < 0 || port > UINT16_MAX) {
+        fputs("usage: care-service PORT\n", stderr);
+        return 2;
+    }
+    sigset_t stop;
+    sigemptyset(&stop);
+    sigaddset(&stop, SIGINT);
+    sigaddset(&stop, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &stop, NULL);
+
+    struct strongroom *client;
+    const struct strongroom_result *result;
+    int code = 1;
+    if (strongroom_open(NULL, &client, &result) == STRONGROOM_OK) {
+        code = serve(client, (uint16_t)port, &stop);
+    } else {
+        fprintf(stderr, "care-service: %s; %s\n", result->message, result->advice);
+    }
+    strongroom_result_free(result);
+    strongroom_close(client);
+    return code;
+}

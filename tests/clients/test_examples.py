@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The programs of client/examples do what they say."""
+
+import concurrent.futures
+import contextlib
+import json
+import signal
+import time
+import urllib.error
+import urllib.request
+
+import pytest
+from cluster import BUILD, PATIENCE_S, wait_for
+from dev_node import dev_node, run, running
+
+EXAMPLES = BUILD / "client" / "examples"
+NOTE = {"carer": "Bo", "text": "Ate well.\nÇa va."}
+
+
+@pytest.fixture(scope="module")
+def env(tmp_path_factory):
+    with dev_node(tmp_path_factory.mktemp("dev"), limit_s=10 * PATIENCE_S) as (_, told):
+        yield told["environment"]
+
+
+@contextlib.contextmanager
+def care_service(env):
+    with running(EXAMPLES / "care-service", "0", env=env) as process:
+        yield process.stdout.readline().strip() + "/people"
+        process.terminate()
+        assert process.wait() == 0
+
+
+@pytest.fixture
+def people(env):
+    with care_service(env) as url:
+        yield url
+
+
+def ask(url, method="GET", body=None):
+    request = urllib.request.Request(url, body and json.dumps(body).encode(), method=method)
+    try:
+        with urllib.request.urlopen(request) as answer:
+            return answer.status, json.load(answer)
+    except urllib.error.HTTPError as refusal:
+        return refusal.code, json.load(refusal)
+
+
+def at_once(url, method, count):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        return list(pool.map(lambda i: ask(url, method, {**NOTE, "carer": str(i)}), range(count)))
+
+
+def next_event(stream):
+    fields = {}
+    while "data" not in fields:
+        line = stream.readline().decode()
+        assert line, "the events have ended"
+        name, _, fields[name] = line.strip().partition(": ")
+    return fields
+
+
+def test_notes_of_many_carers_are_all_kept(people):
+    answers = at_once(f"{people}/ada/notes", "POST", 24)
+    ask(f"{people}/adam/notes", "POST", NOTE)
+    notes = ask(f"{people}/ada")[1]["notes"]
+    assert [note["number"] for note in notes] == list(range(1, 25))
+    for note in notes:
+        assert answers[int(note["carer"])] == (201, {"number": note["number"]})
+
+
+def test_of_carers_who_edit_at_once_one_wins(people):
+    for version in (1, 2):
+        codes = [code for code, _ in at_once(f"{people}/bea/plan/{version}", "PUT", 8)]
+        assert sorted(codes) == [201] + 7 * [409]
+        plan = ask(f"{people}/bea")[1]["plan"]
+        assert (plan["number"], plan["carer"]) == (version, str(codes.index(201)))
+    assert ask(f"{people}/bea/plan/4", "PUT", NOTE)[0] == 409
+
+
+def test_the_past_outlives_a_compaction(people, env):
+    records = []
+    for version in (1, 2):
+        ask(f"{people}/cy/notes", "POST", NOTE)
+        ask(f"{people}/cy/plan/{version}", "PUT", NOTE)
+        records.append(ask(f"{people}/cy")[1])
+        wait_for(lambda: time.time() * 1000 > records[-1]["plan"]["at"] + 1, "the next millisecond")
+    then, now = records
+    assert (len(then["notes"]), len(now["notes"])) == (1, 2)
+    run("etcdctl", "compact", str(now["revision"]), env=env)
+    assert ask(f"{people}/cy?at={then['plan']['at']}") == (200, {**then, "revision": now["revision"]})
+    with urllib.request.urlopen(f"{people}/cy/changes?after=1") as changes:
+        assert next_event(changes)["event"] == "compacted"
+
+
+def test_changes_are_pushed_and_go_on_at_another_instance(people, env):
+    path = f"dee/changes?after={ask(f'{people}/dee')[1]['revision']}"
+    with care_service(env) as other:
+        changes = urllib.request.urlopen(f"{other}/{path}")
+        ask(f"{people}/dee/notes", "POST", NOTE)
+        first = next_event(changes)
+        assert json.loads(first["data"])["text"] == NOTE["text"]
+    changes.close()
+    ask(f"{people}/dee/plan/1", "PUT", {**NOTE, "text": 10000 * "x"})
+    again = urllib.request.Request(f"{people}/{path}", headers={"Last-Event-ID": first["id"]})
+    with urllib.request.urlopen(again) as changes:
+        assert json.loads(next_event(changes)["data"]) == ask(f"{people}/dee")[1]["plan"]
+
+
+def test_bad_requests_change_nothing(people):
+    before = ask(f"{people}/eve")
+    for path, method, body, code in (
+            ("eve/notes", "POST", None, 400), ("eve/notes", "POST", {"carer": "Bo"}, 400),
+            ("eve/notes", "POST", {**NOTE, "at": 1}, 400), ("eve/plan/0", "PUT", NOTE, 404),
+            ("eve/notes", "POST", {**NOTE, "text": 70000 * "x"}, 413), ("eve?at=noon", "GET", None, 400),
+            (65 * "e" + "/notes", "POST", NOTE, 404), ("eve/changes?after=-1", "GET", None, 400)):
+        assert ask(f"{people}/{path}", method, body)[0] == code, path
+    assert ask(f"{people}/eve") == before
+
+
+def test_a_paused_leader_is_replaced_and_fenced(env):
+    def until(process, word):
+        """The last word of the next line that has this one."""
+        return next(line for line in process.stdout if word in line).split()[-1]
+
+    with running(EXAMPLES / "election", "a", env=env) as a:
+        first = int(until(a, "leads"))
+        until(a, "round")
+        a.send_signal(signal.SIGSTOP)
+        with running(EXAMPLES / "election", "b", env=env) as b:
+            second = int(until(b, "leads"))
+            taken_over = int(until(b, "round"))
+            a.send_signal(signal.SIGCONT)
+            for line in iter(a.stdout.readline, "a waits\n"):
+                assert int(line.split()[-1]) < taken_over
+            b.terminate()
+            assert b.wait() == 0
+        assert first < second < int(until(a, "leads"))
+
+
+def test_bulk_import(env, tmp_path):
+    records = [(f"bulk/{i:04}", f"value\t{i}") for i in range(2500)]
+    (tmp_path / "file").write_text("\n".join(map("\t".join, records)))
+    done = run(EXAMPLES / "bulk-import", tmp_path / "file", env=env)
+    assert (done.stdout, done.stderr) == ("2500 records imported\n", "1000 so far\n2000 so far\n")
+    stored = run("etcdctl", "get", "--prefix", "bulk/", env=env).stdout.splitlines()
+    assert list(zip(stored[::2], stored[1::2])) == records
+
+
+@pytest.mark.parametrize("line", ["no tab", "\tno key", pytest.param(500 * "k" + "\tv", id="long key")])
+def test_bulk_import_names_a_bad_line(env, line):
+    done = run(EXAMPLES / "bulk-import", "/dev/stdin", input=f"good\t1\n{line}\n", env=env, code=1)
+    assert "line 2: " in done.stderr and done.stdout == "1 records imported\n"
