@@ -9,3 +9,6 @@ target_link_libraries(strongroom-load PRIVATE sr_base PkgConfig::libnghttp2 PkgC
 
 add_executable(raftlog_bench raftlog_bench.c)
 target_link_libraries(raftlog_bench PRIVATE sr_raftlog)
+
+add_executable(client_bench client_bench.c)
+target_link_libraries(client_bench PRIVATE strongroom_options strongroom_shared)
