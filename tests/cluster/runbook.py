@@ -9,12 +9,16 @@ from cluster import PATIENCE_S, ROOT
 SYSTEMCTL = re.compile(r"systemctl (start|stop) strongroomd")
 
 
-def blocks(name):
-    """The texts of its ```sh blocks, in order."""
-    text = (ROOT / "docs" / "operations" / f"{name}.md").read_text()
-    found = re.findall(r"^( *)```sh\n(.*?)^ *```$", text, re.M | re.S)
-    assert found, f"{name} has no commands"
+def blocks_of(path, language):
+    """The texts of its fenced blocks in that language, in order."""
+    found = re.findall(rf"^( *)```{language}\n(.*?)^ *```$", path.read_text(), re.M | re.S)
+    assert found, f"{path} has no block of {language}"
     return ["\n".join(line[len(indent):] for line in body.splitlines()) for indent, body in found]
+
+
+def blocks(name):
+    """The commands of a runbook."""
+    return blocks_of(ROOT / "docs" / "operations" / f"{name}.md", "sh")
 
 
 class Runbook:
