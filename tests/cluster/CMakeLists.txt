@@ -3,3 +3,8 @@ add_library(clock_shift MODULE clock_shift.c)
 # Makes the replicas differ, which nothing else does.
 add_executable(lose_entry lose_entry.c ${CMAKE_SOURCE_DIR}/node/datadir/datadir.c)
 target_link_libraries(lose_entry PRIVATE sr_config sr_archive)
+# Programs on libstrongroom, for test_library_*.py.
+add_executable(library_remote library_remote.c)
+target_link_libraries(library_remote PRIVATE strongroom_static sr_base PkgConfig::jansson)
+add_executable(library_load library_load.c library_caller.c)
+target_link_libraries(library_load PRIVATE strongroom_static sr_base)
