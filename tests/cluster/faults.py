@@ -435,4 +435,3 @@ LONG_FAULTS = [stop_one_for_long, stop_all_for_long, freeze_all_for_long]  # for
 LASTS_S = {**dict.fromkeys([stop_leader, stop_follower, freeze_leader], 5),
            **dict.fromkeys(LONG_FAULTS, 40)}
 MEMORY_FAULTS = [put_old_copy_back, lose_disk]
-PROCESS_FAULTS = [kill_leader, kill_follower, kill_all, stop_leader, stop_follower]
