@@ -13,8 +13,9 @@
 #include "proto/auth.pb-c.h"
 
 #define PAUSE_MS         100
-#define PAUSE_PROBE_MS   5000 /* only a probe has asked for it */
-#define PAUSE_REFUSED_MS 30000
+#define PAUSE_PROBE_MS   5000  /* only a probe has asked for it */
+#define PAUSE_REFUSED_MS 30000 /* doubled with each refusal */
+#define DOUBLINGS_MAX    4
 
 static const struct method method_authenticate = {"/etcdserverpb.Auth/Authenticate",
                                                   &etcdserverpb__authenticate_response__descriptor};
@@ -24,6 +25,7 @@ static void take_token(struct strongroom *client, const char *token)
     struct login *login = &client->login;
     snprintf(login->token, sizeof(login->token), "%s", token);
     login->number++;
+    login->refusals = 0;
     login->is_wanted = false;
     login->is_awaited = false;
     for (size_t i = 0; i < client->endpoint_count; i++) { /* now they will tell who leads */
@@ -44,6 +46,7 @@ static void on_login(struct call *call)
     } else if (sr_api_error_of_text(call->message) == SR_API_AUTH_NOT_ENABLED) {
         take_token(client, "");
     } else if (call->result.grpc_code != 0) {
+        login->refusals += login->refusals <= DOUBLINGS_MAX;
         snprintf(login->refusal, sizeof(login->refusal), "%.255s", call->message);
     }
     routing_news(client);
@@ -60,7 +63,7 @@ void login_begin(struct strongroom *client)
 {
     struct login *login = &client->login;
     bool was_refused = login->refusal[0] != 0;
-    uint64_t pause_ms = was_refused         ? PAUSE_REFUSED_MS
+    uint64_t pause_ms = was_refused         ? PAUSE_REFUSED_MS << (login->refusals - 1)
                         : login->is_awaited ? PAUSE_MS
                                             : PAUSE_PROBE_MS;
     if (!login->is_wanted || login->call != NULL || client->now_ms - login->ended_ms < pause_ms ||
@@ -118,6 +121,7 @@ enum strongroom_code strongroom_set_password(struct strongroom *client, const ch
     explicit_bzero(login->password, sizeof(login->password));
     memcpy(login->password, password, strlen(password));
     login->refusal[0] = 0;
+    login->refusals = 0;
     client_unlock(client);
     return STRONGROOM_OK;
 }

@@ -14,6 +14,7 @@ struct login {
     char token[4096];  /* "": none yet, or authentication is off */
     char refusal[256]; /* of the last login, until the next one begins */
     uint64_t number;   /* counts those that succeeded */
+    unsigned refusals; /* in a row, of this password */
     bool is_wanted;
     bool is_awaited; /* calls wait for it */
     uint64_t ended_ms;

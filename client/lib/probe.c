@@ -16,11 +16,12 @@
 #include "client/lib/routing.h"
 #include "proto/strongroom.pb-c.h"
 
-#define EVERY_ALERT_MS 40 /* in the first seconds of a trouble */
-#define LONG_ALERT_MS  3000
-#define EVERY_BUSY_MS  200 /* later; and a node that has calls of ours, or has no leader */
-#define EVERY_IDLE_MS  5000
-#define DEAD_MS        10000 /* beyond silence_ms */
+#define EVERY_ALERT_MS  40 /* in the first seconds of a trouble */
+#define LONG_ALERT_MS   3000
+#define EVERY_BUSY_MS   200  /* later; and a node that has calls of ours, or has no leader */
+#define EVERY_LEADER_MS 1000 /* while there are streams: it shows that their node is behind */
+#define EVERY_IDLE_MS   5000
+#define DEAD_MS         10000 /* beyond silence_ms */
 
 const struct method method_member_status = {"/strongroom.v1.Cluster/MemberStatus",
                                             &strongroom__v1__member_status_response__descriptor};
@@ -246,7 +247,10 @@ static uint64_t period_ms(const struct endpoint *endpoint)
     }
     bool is_idle = sr_list_is_empty(&endpoint->connection.calls) && routing_is_healthy(endpoint) &&
                    client->now_ms >= endpoint->node.shunned_until_ms;
-    return is_idle ? EVERY_IDLE_MS : EVERY_BUSY_MS;
+    if (!is_idle) {
+        return EVERY_BUSY_MS;
+    }
+    return endpoint->node.is_leader && client->stream_count > 0 ? EVERY_LEADER_MS : EVERY_IDLE_MS;
 }
 
 void probe_tick(struct endpoint *endpoint)

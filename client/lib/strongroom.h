@@ -23,12 +23,12 @@
  * (Raft thesis, section 6.3). So it takes effect once, however often the library sends it. If the
  * deadline comes first, the call ends with OUTCOME_UNKNOWN. Then make the same call again, with
  * options->repeat pointing to a copy of result->request_id. You get the first answer, or else the
- * write takes effect now. If that call cannot begin (LIMIT, NO_MEMORY, CANCELLED), you know no more
- * than before. It works for nine minutes. Later, the call ends with OUTCOME_UNKNOWN at once and its
- * request_id is all zero: only reading the record can tell. An etcd knows no request ids. There, a
- * write that may have arrived is not sent again, and ends in that last way. One gap remains: a node
- * that is frozen for more than ten minutes with an attempt in its hands may apply it again when it
- * wakes.
+ * write takes effect now (but see "Records"). If that call cannot begin (LIMIT, NO_MEMORY,
+ * CANCELLED), you know no more than before. It works for nine minutes. Later, the call ends with
+ * OUTCOME_UNKNOWN at once and its request_id is all zero: only reading the record can tell. An etcd
+ * knows no request ids. There, a write that may have arrived is not sent again, and ends in that
+ * last way. One gap remains: a node that is frozen for more than ten minutes with an attempt in its
+ * hands may apply it again when it wakes.
  */
 #ifndef STRONGROOM_H
 #define STRONGROOM_H
@@ -69,7 +69,8 @@ void strongroom_shutdown(struct strongroom *client);
  * second to leave the queues of locks that were given up. Not from a completion, and only when
  * your other threads no longer use it. Streams and caches may be closed later. NULL is fine. */
 void strongroom_close(struct strongroom *client);
-/* Use @password for the logins from now on. INVALID: it has more than 1,023 bytes. */
+/* Use @password for the logins from now on. Without this, a refused one is tried again only after
+ * half a minute, and then after up to eight. INVALID: it has more than 1,023 bytes. */
 enum strongroom_code strongroom_set_password(struct strongroom *client, const char *password);
 
 /* With config->own_loop: a descriptor that is readable while strongroom_dispatch has work, timers

@@ -140,7 +140,7 @@ struct strongroom_result {
     int grpc_code; /* if `message` is the server's own; otherwise 0 */
     /* Each is one line, and never NULL. The library puts no key, value or password into them. */
     const char *message;  /* what went wrong */
-    const char *endpoint; /* where: the node that was asked last, also after a success */
+    const char *endpoint; /* where: the node that was asked last, if any; also when OK */
     const char *advice;   /* what to do next */
 
     struct strongroom_request_id request_id; /* of a write */
