@@ -200,12 +200,15 @@ static void finish_flush(struct flush *flush)
     sr_memtable_unref(memtable);
 }
 
-/* Whether @bytes of the disk are free. If that cannot be found out, @ret stays unchanged. */
-static void has_free(const struct sr_store *store, uint64_t bytes, bool *ret)
+/* Whether @bytes of the disk are free; the metrics learn how many are. If that cannot be found out,
+ * @ret stays unchanged. */
+static void has_free(struct sr_store *store, uint64_t bytes, bool *ret)
 {
     struct statvfs vfs;
 
     if (statvfs(store->options.dir, &vfs) == 0) {
+        sr_gauge_set(&store->metrics.disk_free_bytes, (int64_t)(vfs.f_bavail * vfs.f_frsize));
+        sr_gauge_set(&store->metrics.disk_size_bytes, (int64_t)(vfs.f_blocks * vfs.f_frsize));
         *ret = (uint64_t)vfs.f_bavail * vfs.f_frsize >= bytes;
     }
 }
@@ -213,7 +216,7 @@ static void has_free(const struct sr_store *store, uint64_t bytes, bool *ret)
 /* When a disk becomes full, a write is cut short first, and LMDB reports that as EIO, as it does
  * for a broken disk. Trying again is safe: nothing refers to the pages of a failed transaction, and
  * the next one writes them all again. If the disk is really broken, the next try shows it. */
-static int name_short_write(const struct sr_store *store, int status, struct sr_err *err)
+static int name_short_write(struct sr_store *store, int status, struct sr_err *err)
 {
     bool has_room = true;
 

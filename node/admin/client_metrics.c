@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The metrics about the client port: connections, calls by method, and logins.
+ */
+#include <string.h>
+
+#include "node/admin/exposition.h"
+#include "node/admin/metrics_page.h"
+
+#define COUNT(table)                  (sizeof(table) / sizeof((table)[0]))
+
+#define RPC(kind, member, name, help) SR_FAMILY(kind, struct sr_rpc_metrics, member, name, help)
+
+static const struct sr_family rpc_families[] = {
+    RPC(GAUGE, connections, "client_connections", "Connections open now."),
+    RPC(GAUGE, open_calls, "client_open_calls", "Calls being worked on now."),
+    RPC(GAUGE, arriving_bytes, "client_arriving_bytes", "Request bodies that are arriving."),
+    RPC(GAUGE, served_bytes, "client_served_bytes", "Request bodies that are being served."),
+    RPC(GAUGE, read_bytes, "client_read_bytes", "Request bodies of reads that are being served."),
+    RPC(GAUGE, answer_bytes, "client_answer_bytes", "Answers gathered, or not taken yet."),
+    RPC(COUNTER, too_slow, "client_too_slow_total",
+        "Requests and answers that were ended because they came or went too slowly."),
+    RPC(COUNTER, accepted, "client_connections_accepted_total", "Connections accepted."),
+    RPC(COUNTER, refused, "client_connections_refused_total",
+        "Connections refused over client.connections_max."),
+    RPC(COUNTER, failed_handshakes, "client_handshakes_failed_total",
+        "Connections that ended before TLS and HTTP/2 were up."),
+    RPC(COUNTER, received_bytes, "client_received_bytes_total", "Bytes received from clients."),
+    RPC(COUNTER, sent_bytes, "client_sent_bytes_total", "Bytes sent to clients."),
+};
+
+/* Spelt as in gRPC's own metrics. */
+static const char *const code_names[SR_RPC_CODES] = {
+    "OK",       "Canceled",        "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+    "NotFound", "AlreadyExists",   "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+    "Aborted",  "OutOfRange",      "Unimplemented",    "Internal",          "Unavailable",
+    "DataLoss", "Unauthenticated",
+};
+
+#define CALLS "grpc_calls_total"
+
+/* Leaves out codes that never came, except for OK. */
+static void put_codes(const struct sr_rpc_method_metrics *method, const char *path,
+                      struct sr_buf *page)
+{
+    for (size_t code = 0; code < SR_RPC_CODES; code++) {
+        uint64_t count = sr_counter_read(&method->by_code[code]);
+        if (count == 0 && code != SR_GRPC_OK) {
+            continue;
+        }
+        struct sr_buf labels = {0};
+        sr_labels_add(&labels, "method", path);
+        sr_labels_add(&labels, "code", code_names[code]);
+        sr_exposition_integer(page, CALLS, (const char *)labels.data, (long long)count);
+        sr_buf_close(&labels);
+    }
+}
+
+static const struct sr_family method_families[] = {
+    SR_FAMILY(HISTOGRAM, struct sr_rpc_method_metrics, duration, "grpc_call_duration_seconds",
+              "From the whole request to the answer."),
+};
+
+static void put_methods(const struct sr_rpc_metrics *metrics, struct sr_buf *page)
+{
+    struct sr_series series[SR_RPC_METHODS_MAX];
+    struct sr_buf labels[SR_RPC_METHODS_MAX] = {{0}};
+    size_t used = 0;
+    sr_exposition_header(page, CALLS, "Calls answered, by method and code.", SR_FAMILY_COUNTER);
+    for (size_t i = 0; i < SR_RPC_METHODS_MAX; i++) {
+        const struct sr_rpc_method_metrics *method = &metrics->methods[i];
+        const char *path = atomic_load_explicit(&method->path, memory_order_acquire);
+        if (path == NULL) {
+            continue;
+        }
+        put_codes(method, path, page);
+        sr_labels_add(&labels[used], "method", path);
+        series[used] = (struct sr_series){method, (const char *)labels[used].data};
+        used++;
+    }
+    sr_exposition_families(page, method_families, COUNT(method_families), series, used);
+    for (size_t i = 0; i < used; i++) {
+        sr_buf_close(&labels[i]);
+    }
+}
+
+const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_options *node,
+                                                    const char *path)
+{
+    const struct sr_rpc_metrics *metrics = sr_rpc_metrics(node->rpc);
+    for (size_t i = 0; i < SR_RPC_METHODS_MAX; i++) {
+        const char *taken = atomic_load_explicit(&metrics->methods[i].path, memory_order_acquire);
+        if (taken != NULL && strcmp(taken, path) == 0) {
+            return &metrics->methods[i];
+        }
+    }
+    return NULL;
+}
+
+void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page)
+{
+    const struct sr_rpc_metrics *metrics = sr_rpc_metrics(node->rpc);
+    struct sr_series series = {.object = metrics, .labels = ""};
+    sr_exposition_families(page, rpc_families, COUNT(rpc_families), &series, 1);
+    put_methods(metrics, page);
+    /* It is there from the start, unlike a code of a method: so the first guesses show in a rate.
+     */
+    const struct sr_rpc_method_metrics *login =
+        sr_admin_method(node, "/etcdserverpb.Auth/Authenticate");
+    uint64_t failed =
+        login == NULL ? 0 : sr_counter_read(&login->by_code[SR_GRPC_INVALID_ARGUMENT]);
+    sr_exposition_single(page, "logins_failed_total",
+                         "Logins refused: wrong user or password, or locked.", SR_FAMILY_COUNTER,
+                         (long long)failed);
+}
