@@ -156,7 +156,7 @@ static void accept_link(struct incoming *incoming, struct member *member,
     member->host_seen = incoming->guest.host;
     incoming->member = member;
     sr_guests_leave(guests_of(incoming), &incoming->guest);
-    link_note_hello(member, hello);
+    link_note_hello(incoming->peers, member, hello);
     member->refused[0] = '\0';
     incoming->input.frame_bytes_max = SR_PEER_FRAME_BYTES_MAX;
     sr_log(SR_LOG_INFO, "peer", "link up", "member=%s direction=in address=%s features=%u",

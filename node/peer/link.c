@@ -134,7 +134,9 @@ int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_c
 static void fill_hello(const struct sr_peers *peers, Strongroom__Hello *hello, uint64_t target,
                        uint64_t session)
 {
+    static char version[] = STRONGROOM_VERSION;
     strongroom__hello__init(hello);
+    hello->version = version;
     hello->cluster_id = peers->cluster_id;
     hello->member_id = peers->self;
     hello->target_id = target;
@@ -257,8 +259,12 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
     return member;
 }
 
-void link_note_hello(struct member *member, const Strongroom__Hello *hello)
+void link_note_hello(const struct sr_peers *peers, struct member *member,
+                     const Strongroom__Hello *hello)
 {
+    pthread_mutex_lock(peers->metrics_mutex);
+    snprintf(member->metrics.version, sizeof(member->metrics.version), "%s", hello->version);
+    pthread_mutex_unlock(peers->metrics_mutex);
     sr_gauge_set(&member->metrics.feature_level, hello->feature_level);
     if (hello->incarnation != 0) {
         member->incarnation = hello->incarnation;

@@ -123,6 +123,7 @@ struct sr_peer_metrics {
     const char *name;
     struct sr_gauge up;
     struct sr_gauge feature_level; /* as its last hello said; 0: not yet heard */
+    char version[32];              /* likewise; empty: not known */
     struct sr_counter sent_bytes;
     struct sr_counter received_bytes;
     struct sr_counter dropped_messages;

@@ -211,7 +211,8 @@ void link_fill_answer(const struct sr_peers *peers, Strongroom__Hello *answer,
 /* Whether we understand the format of what will follow @hello. Clears or fills @refusal. */
 bool link_check_format(const Strongroom__Hello *hello, struct refusal *refusal);
 /* Remember what the accepted @hello says about @member. */
-void link_note_hello(struct member *member, const Strongroom__Hello *hello);
+void link_note_hello(const struct sr_peers *peers, struct member *member,
+                     const Strongroom__Hello *hello);
 /* Check that @hello, which came on @stream, is from a member of this cluster and meant for us.
  * Returns the member, or NULL with @refusal. */
 struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__Hello *hello,
