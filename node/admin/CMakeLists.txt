@@ -1,6 +1,13 @@
 strongroom_library(sr_admin
     SOURCES admin.c admin_tls.c client_pages.c etcd_metrics.c exposition.c health.c metrics_page.c restore_tests_page.c
         backup_page.c process_metrics.c renewal.c members_view.c members_metrics.c status_page.c
-        backup_metrics.c visitors.c client_metrics.c
+        backup_metrics.c visitors.c client_metrics.c history.c
     LINK sr_backup_metrics sr_cluster sr_snapshots sr_rpc sr_consensus sr_net PkgConfig::libmicrohttpd
-        PkgConfig::gnutls)
+        PkgConfig::gnutls sr_home_page)
+
+strongroom_library(sr_home_page SOURCES home_page.c LINK sr_base PkgConfig::openssl)
+file(READ home.html html HEX)
+string(REGEX REPLACE "(..)" "'\\\\x\\1',\n" html "${html}")
+file(CONFIGURE OUTPUT home_html.inc CONTENT "@html@" @ONLY)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS home.html)
+target_include_directories(sr_home_page PRIVATE ${CMAKE_CURRENT_BINARY_DIR})

@@ -11,10 +11,13 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/admin/admin_tls.h"
 #include "node/admin/exposition.h"
 #include "node/admin/health.h"
+#include "node/admin/history.h"
+#include "node/admin/home_page.h"
 #include "node/admin/members_page.h"
 #include "node/admin/members_view.h"
 #include "node/admin/metrics_page.h"
@@ -22,6 +25,7 @@
 
 #define CONNECTION_TIMEOUT_S 10
 #define CONNECTION_BYTES_MAX (32 * 1024)
+#define HTML                 "text/html; charset=utf-8"
 #define JSON                 "application/json"
 #define PLAIN                "text/plain; charset=utf-8"
 
@@ -31,6 +35,8 @@ struct sr_admin {
     struct MHD_Daemon *daemon;
     bool has_tls;
     struct sr_admin_tls tls;
+    struct sr_admin_history history;
+    char policy[SR_HOME_POLICY_BYTES];
 };
 
 /* ---- Pages ---- */
@@ -109,6 +115,23 @@ static unsigned status_page(const struct sr_admin *admin, struct MHD_Connection 
     return MHD_HTTP_OK;
 }
 
+static unsigned history_page(const struct sr_admin *admin, struct MHD_Connection *connection,
+                             struct sr_buf *page)
+{
+    (void)connection;
+    sr_admin_history_page(&admin->history, sr_clock_monotonic_ns() / 1000000, page);
+    return MHD_HTTP_OK;
+}
+
+static unsigned home_page(const struct sr_admin *admin, struct MHD_Connection *connection,
+                          struct sr_buf *page)
+{
+    (void)admin;
+    (void)connection;
+    sr_home_page(page);
+    return MHD_HTTP_OK;
+}
+
 static const struct route {
     const char *path;
     const char *type;
@@ -117,7 +140,8 @@ static const struct route {
 } routes[] = {
     {"/livez", PLAIN, livez_page},   {"/readyz", PLAIN, readyz_page},
     {"/health", PLAIN, health_page}, {"/metrics", SR_EXPOSITION_TYPE, metrics_page},
-    {"/status", JSON, status_page},
+    {"/status", JSON, status_page},  {"/history", JSON, history_page},
+    {"/", HTML, home_page},
 };
 
 static const struct route *find_route(const char *path)
@@ -133,16 +157,23 @@ static const struct route *find_route(const char *path)
 /* ---- Answering ---- */
 
 static enum MHD_Result answer_page(struct MHD_Connection *connection, unsigned status,
-                                   const char *type, const char *allow, const struct sr_buf *page)
+                                   const char *type, const char *policy, const struct sr_buf *page)
 {
     struct MHD_Response *response = MHD_create_response_from_buffer(
         page->size, page->size == 0 ? "" : (void *)page->data, MHD_RESPMEM_MUST_COPY);
     if (response == NULL) {
         return MHD_NO; /* closes the connection */
     }
-    enum MHD_Result result = MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type);
-    if (result == MHD_YES && allow != NULL) {
-        result = MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, allow);
+    const char *const headers[][2] = {
+        {"Content-Type", type},
+        {"Content-Security-Policy", policy},
+        {"X-Content-Type-Options", "nosniff"},
+        {"Cache-Control", "no-store"},
+        {"Allow", "GET, HEAD"},
+    };
+    enum MHD_Result result = MHD_YES;
+    for (size_t i = 0; result == MHD_YES && i < sizeof(headers) / sizeof(headers[0]); i++) {
+        result = MHD_add_response_header(response, headers[i][0], headers[i][1]);
     }
     if (result == MHD_YES) {
         result = MHD_queue_response(connection, status, response);
@@ -152,11 +183,11 @@ static enum MHD_Result answer_page(struct MHD_Connection *connection, unsigned s
 }
 
 static enum MHD_Result answer_text(struct MHD_Connection *connection, unsigned status,
-                                   const char *allow, const char *text)
+                                   const char *text)
 {
     struct sr_buf page = {0};
     sr_buf_append(&page, text, strlen(text));
-    enum MHD_Result result = answer_page(connection, status, PLAIN, allow, &page);
+    enum MHD_Result result = answer_page(connection, status, PLAIN, "default-src 'none'", &page);
     sr_buf_close(&page);
     return result;
 }
@@ -188,20 +219,19 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     sr_visitors_answer(connection);
     const struct sr_admin *admin = arg;
     if (!is_let_in(admin, connection)) {
-        return answer_text(connection, MHD_HTTP_FORBIDDEN, NULL,
-                           "a client certificate of the cluster's CA is required\n");
+        return answer_text(connection, MHD_HTTP_FORBIDDEN,
+                           "a client certificate of the CA in admin.tls.ca is required\n");
     }
     const struct route *route = find_route(path);
     if (route == NULL) {
-        return answer_text(connection, MHD_HTTP_NOT_FOUND, NULL, "404 page not found\n");
+        return answer_text(connection, MHD_HTTP_NOT_FOUND, "404 page not found\n");
     }
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
-        return answer_text(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "GET, HEAD",
-                           "Method Not Allowed\n");
+        return answer_text(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     }
     struct sr_buf page = {0};
     unsigned status = route->make(admin, connection, &page);
-    enum MHD_Result result = answer_page(connection, status, route->type, NULL, &page);
+    enum MHD_Result result = answer_page(connection, status, route->type, admin->policy, &page);
     sr_buf_close(&page);
     return result;
 }
@@ -240,6 +270,12 @@ static void on_log(void *arg, const char *format, va_list arguments)
     sr_log(SR_LOG_DEBUG, "admin", "http", "text=\"%s\"", text);
 }
 
+static void on_tick(void *arg, uint64_t now_ms)
+{
+    struct sr_admin *admin = arg;
+    sr_admin_history_tick(&admin->history, &admin->options, now_ms);
+}
+
 static int start_daemon(struct sr_admin *admin, struct sr_err *err)
 {
     bool tls = admin->has_tls;
@@ -261,7 +297,7 @@ static int start_daemon(struct sr_admin *admin, struct sr_err *err)
         return sr_err_set(err, SR_NETWORK, "listen on %s: the HTTP server does not start",
                           admin->options.listen);
     }
-    sr_visitors_serve(admin->visitors, admin->daemon);
+    sr_visitors_serve(admin->visitors, admin->daemon, on_tick, admin);
     return SR_OK;
 }
 
@@ -295,6 +331,7 @@ int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret
     struct sr_admin *admin = sr_zalloc(sizeof(*admin));
     admin->options = *options;
     admin->options.tls = NULL; /* not ours to keep: it is read below */
+    sr_home_policy(admin->policy);
     admin->has_tls = options->tls != NULL;
     int status = options->tls == NULL ? SR_OK : read_tls(options->tls, &admin->tls, err);
     if (status == SR_OK) {

@@ -3,6 +3,7 @@
  * GET /status: one JSON object. Ids are texts in hexadecimal, as in logs, since many programs round
  * large numbers. What is not known is null.
  */
+#include "base/clock.h"
 #include "base/json.h"
 #include "node/admin/members_page.h"
 #include "node/admin/members_view.h"
@@ -35,7 +36,25 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
     sr_json_end(json, '}');
 }
 
-static void put_members(struct sr_json *json, const struct sr_admin_members *view)
+static void put_version(struct sr_json *json, const struct sr_admin_options *node, uint64_t member)
+{
+    const struct sr_peers *links = sr_consensus_peers(node->consensus);
+    const struct sr_peer_metrics *peers[SR_PEERS_MAX];
+    size_t count = sr_peers_metrics(links, peers);
+    const char *version = member == node->member_id ? STRONGROOM_VERSION : "";
+    for (size_t i = 0; i < count; i++) {
+        version = peers[i]->member == member ? peers[i]->version : version;
+    }
+    if (version[0] == 0) {
+        sr_json_null(json, "version");
+    } else {
+        sr_json_text(json, "version", version);
+    }
+    sr_peers_metrics_done(links);
+}
+
+static void put_members(struct sr_json *json, const struct sr_admin_options *node,
+                        const struct sr_admin_members *view)
 {
     const Strongroom__ClusterRecord *record = view->record;
     sr_json_line(json, " ");
@@ -52,6 +71,7 @@ static void put_members(struct sr_json *json, const struct sr_admin_members *vie
         sr_json_text(json, "wanted", member->voter ? "voter" : "learner");
         sr_json_number(json, "feature_level", member->feature_level);
         put_progress(json, view, sr_admin_progress(view, member->id));
+        put_version(json, node, member->id);
         sr_json_end(json, '}');
     }
     sr_json_end(json, ']');
@@ -100,6 +120,22 @@ static void put_scrub(struct sr_json *json, const struct sr_store_metrics *metri
         sr_json_integer(json, "completed_ms", completed_s * 1000);
     }
     sr_json_end(json, '}');
+}
+
+static void put_certificates(struct sr_json *json, const struct sr_certificates *certificates)
+{
+    struct sr_certificate_end ends[2 * SR_CERTIFICATE_PORTS_MAX];
+    size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
+    sr_json_line(json, " ");
+    sr_json_begin(json, "certificates", '[');
+    for (size_t i = 0; i < count; i++) {
+        sr_json_begin(json, NULL, '{');
+        sr_json_text(json, "port", ends[i].port);
+        sr_json_text(json, "certificate", ends[i].is_ca ? "ca" : "own");
+        sr_json_integer(json, "days_left", ends[i].days);
+        sr_json_end(json, '}');
+    }
+    sr_json_end(json, ']');
 }
 
 static void put_consensus(struct sr_json *json, const struct sr_consensus_info *info)
@@ -160,9 +196,11 @@ void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page)
     sr_json_begin(&json, NULL, '{');
     put_node(&json, node, &view);
     put_cluster(&json, &view);
+    sr_json_number(&json, "now_ms", sr_clock_wall_ms());
+    put_certificates(&json, node->certificates);
     put_scrub(&json, sr_store_metrics(node->store));
     put_fetching(&json, node);
-    put_members(&json, &view);
+    put_members(&json, node, &view);
     put_alarms(&json, &view);
     sr_backup_page(node, &json);
     sr_json_end(&json, '}');

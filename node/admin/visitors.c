@@ -37,6 +37,8 @@ struct visitor {
 
 struct sr_visitors {
     struct MHD_Daemon *daemon;
+    void (*tick)(void *arg, uint64_t now_ms);
+    void *arg;
     int listener;
     int wake; /* written to at the stop */
     pthread_t thread;
@@ -161,6 +163,7 @@ static void *serve_visitors(void *arg)
             ticked_ms = now_ms();
             visitors->is_resting = false;
             show_out_late_ones(visitors);
+            visitors->tick(visitors->arg, ticked_ms);
         }
         (void)MHD_run(visitors->daemon);
     }
@@ -194,10 +197,13 @@ unsigned sr_visitors_port(const struct sr_visitors *visitors)
     return sr_listen_port(visitors->listener);
 }
 
-void sr_visitors_serve(struct sr_visitors *visitors, struct MHD_Daemon *daemon)
+void sr_visitors_serve(struct sr_visitors *visitors, struct MHD_Daemon *daemon,
+                       void (*tick)(void *arg, uint64_t now_ms), void *arg)
 {
     sr_check(!visitors->is_serving && daemon != NULL);
     visitors->daemon = daemon;
+    visitors->tick = tick;
+    visitors->arg = arg;
     visitors->is_serving = true;
     atomic_store(&visitors->is_stopped, false);
     sigset_t all;

@@ -23,8 +23,9 @@ int sr_visitors_listen(const char *address, struct sr_visitors **ret, struct sr_
 unsigned sr_visitors_port(const struct sr_visitors *visitors);
 /* Start the thread, which runs @daemon until sr_visitors_stop. @daemon must have neither a thread
  * nor a listening socket (MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET). After a stop another daemon
- * may follow. */
-void sr_visitors_serve(struct sr_visitors *visitors, struct MHD_Daemon *daemon);
+ * may follow. The thread calls @tick with @arg and the monotonic time, a few times a second. */
+void sr_visitors_serve(struct sr_visitors *visitors, struct MHD_Daemon *daemon,
+                       void (*tick)(void *arg, uint64_t now_ms), void *arg);
 /* Call it from the daemon's MHD_NotifyConnectionCallback, with the arguments of that. */
 void sr_visitors_notify(struct sr_visitors *visitors, void **state,
                         enum MHD_ConnectionNotificationCode what);

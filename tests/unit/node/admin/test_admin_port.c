@@ -174,7 +174,7 @@ static void test_quarantined(void **state)
 static void test_routes(void **state)
 {
     (void)state;
-    assert_int_equal(request("GET", "/"), 404);
+    assert_int_equal(request("GET", "/"), 200);
     assert_int_equal(request("GET", "/metrics/"), 404);
     assert_int_equal(request("POST", "/nothing"), 404);
     assert_int_equal(request("POST", "/livez"), 405);
