@@ -5,130 +5,253 @@
 # tells all of the cluster's off-site record, so that one that can be scraped is enough, if it knows a
 # leader: one that is cut off believes that all is well.
 groups:
+  - name: strongroom-cluster
+    rules:
+      - record: strongroom:leader
+        expr: strongroom_node_info and on (job, instance) (strongroom_is_leader == 1)
+      - record: strongroom:member_up
+        expr: max by (cluster, cluster_id, member) (strongroom_member_up * on (job, instance) group_left (cluster, cluster_id) strongroom:leader)
+      # `up` with the names that the target last told. It remembers them by itself.
+      - record: strongroom:up
+        expr: up * on (job, instance) group_left (cluster, cluster_id, member) topk by (job, instance) (1, strongroom_node_info or on (job, instance) (last_over_time(strongroom:up[1h]) * 0 + 1))
+      - alert: StrongroomNoLeader
+        expr: max by (cluster, cluster_id) (strongroom_has_leader * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster has no leader.
+          description: "No node of {{ $labels.cluster }} that can be scraped knows a leader. Alerts about members and backups are silent meanwhile."
+          runbook_url: "docs/operations/alerts.md#strongroomnoleader"
+      - alert: StrongroomClusterUnreachable
+        expr: max by (cluster, cluster_id) (strongroom:up) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node can be scraped.
+          description: "No node of {{ $labels.cluster }} can be scraped."
+          runbook_url: "docs/operations/alerts.md#strongroomclusterunreachable"
+      - alert: StrongroomMemberDown
+        expr: strongroom:member_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A member is down.
+          description: "The leader cannot reach {{ $labels.member }} of {{ $labels.cluster }}."
+          runbook_url: "docs/operations/alerts.md#strongroommemberdown"
+      - alert: StrongroomMemberNotScraped
+        expr: strongroom:up == 0 and on (cluster_id, member) strongroom:member_up == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A member cannot be scraped.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} is up, but cannot be scraped."
+          runbook_url: "docs/operations/alerts.md#strongroommembernotscraped"
+      - alert: StrongroomMemberBehind
+        expr: max by (cluster, cluster_id, member) ((strongroom_member_lag_entries and strongroom_member_up == 1 and strongroom_member_caught_up == 0) * on (job, instance) group_left (cluster, cluster_id) strongroom:leader)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A member is behind.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} lacks {{ $value }} entries."
+          runbook_url: "docs/operations/alerts.md#strongroommemberbehind"
+      - alert: StrongroomLeaderChanges
+        expr: max by (cluster, cluster_id) (increase(strongroom_leader_changes_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 10
+        labels: {severity: warning}
+        annotations:
+          summary: The leader changes often.
+          description: "The leader of {{ $labels.cluster }} changed more than 10 times in 10 minutes."
+          runbook_url: "docs/operations/alerts.md#strongroomleaderchanges"
+      - alert: StrongroomReplicasDiffer
+        expr: max by (cluster, cluster_id) ((strongroom_cluster_alarms{alarm="CORRUPT"} > 0 or increase(strongroom_replica_unclear_total[1h]) > 0) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info)
+        labels: {severity: critical}
+        annotations:
+          summary: Replicas differ.
+          description: "The members of {{ $labels.cluster }} do not have the same records."
+          runbook_url: "docs/operations/alerts.md#strongroomreplicasdiffer"
+      - alert: StrongroomFailedLogins
+        expr: sum by (cluster, cluster_id) (increase(strongroom_logins_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: Many logins fail.
+          description: "{{ $labels.cluster }} refused {{ $value | humanize }} logins in 5 minutes."
+          runbook_url: "docs/operations/alerts.md#strongroomfailedlogins"
   - name: strongroom-offsite
     rules:
       - record: strongroom:speaker
         expr: strongroom_node_info and on (job, instance) (strongroom_has_leader == 1)
-      - alert: StrongroomNobodySpeaks
-        expr: max by (cluster, cluster_id) (strongroom_has_leader * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) == 0
-        for: 5m
-        labels: {severity: page}
-        annotations:
-          summary: "No node of cluster {{ $labels.cluster }} that can be scraped knows a leader"
-          description: "It does not serve, or nobody can tell: the alerts below are silent."
       - alert: StrongroomSnapshotOverdue
         # Five a day are 4.8 hours apart: this is one that failed, and the next one as well.
         expr: min by (cluster, cluster_id, target) (strongroom_offsite_age_seconds{kind="snapshot"} * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 36000
         for: 5m
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "No snapshot of {{ $labels.cluster }} has reached {{ $labels.target }} for {{ $value | humanizeDuration }}"
-          description: "`strongroom snapshot status` says why the last one failed."
+          summary: A snapshot is overdue.
+          description: "No snapshot of {{ $labels.cluster }} has reached {{ $labels.target }} for {{ $value | humanizeDuration }}."
+          runbook_url: "docs/operations/alerts.md#strongroomsnapshotoverdue"
       - alert: StrongroomSnapshotNever
         expr: max by (cluster, cluster_id, target) (strongroom_offsite_last_success_timestamp_seconds{kind="snapshot"} * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) == 0
         for: 30m
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "No snapshot of {{ $labels.cluster }} has ever reached {{ $labels.target }}"
+          summary: A target has no snapshot.
+          description: "No snapshot of {{ $labels.cluster }} has ever reached {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroomsnapshotnever"
       - alert: StrongroomOffsiteLag
         # The most that any of them says: who is behind itself says too little.
         expr: max by (cluster, cluster_id, target) (strongroom_offsite_lag_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 300
         for: 5m
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.target }} lacks what was written to {{ $labels.cluster }} in the last {{ $value | humanizeDuration }}"
-          description: "This is what would be lost if all zones were lost now."
+          summary: Changes are not shipped.
+          description: "{{ $labels.target }} lacks what was written to {{ $labels.cluster }} in the last {{ $value | humanizeDuration }}."
+          runbook_url: "docs/operations/alerts.md#strongroomoffsitelag"
       - alert: StrongroomOffsiteFailures
         expr: sum by (cluster, cluster_id, member, target, kind, reason) (increase(strongroom_offsite_failures_total[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 5
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "Shipping {{ $labels.kind }} from {{ $labels.member }} of {{ $labels.cluster }} to {{ $labels.target }} fails: {{ $labels.reason }}"
+          summary: Shipping fails often.
+          description: "Shipping {{ $labels.kind }} from {{ $labels.member }} of {{ $labels.cluster }} to {{ $labels.target }} fails: {{ $labels.reason }}."
+          runbook_url: "docs/operations/alerts.md#strongroomoffsitefailures"
       - alert: StrongroomOffsiteRefused
         expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_offsite_failures_total{reason=~"refused|full|not_found"}[1h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.target }} refuses what {{ $labels.member }} of {{ $labels.cluster }} ships: a person has to act"
+          summary: A target refuses backups.
+          description: "{{ $labels.target }} refuses what {{ $labels.member }} of {{ $labels.cluster }} ships: a person has to act."
+          runbook_url: "docs/operations/alerts.md#strongroomoffsiterefused"
       - alert: StrongroomSnapshotBad
         expr: min by (cluster, cluster_id, target) (strongroom_offsite_last_drill_good * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) == 0
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "The last snapshot of {{ $labels.cluster }} at {{ $labels.target }} that a drill looked at cannot be restored"
-          description: "`strongroom snapshot status` says why. Ship another one at once: `strongroom snapshot now`."
+          summary: A snapshot cannot be restored.
+          description: "The last snapshot of {{ $labels.cluster }} at {{ $labels.target }} that a drill looked at cannot be restored."
+          runbook_url: "docs/operations/alerts.md#strongroomsnapshotbad"
       - alert: StrongroomSnapshotsMissing
         expr: max by (cluster, cluster_id, target) (strongroom_offsite_missing_snapshots * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 0
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} snapshots are not at {{ $labels.target }} any more"
-          description: "Somebody else removed them, within a week. `strongroom snapshot list` says which; a new one was shipped at once."
+          summary: Snapshots have disappeared.
+          description: "{{ $value }} snapshots are not at {{ $labels.target }} any more."
+          runbook_url: "docs/operations/alerts.md#strongroomsnapshotsmissing"
       - alert: StrongroomChangesMissing
         expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_offsite_missed_total{kind="changes"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.member }} of {{ $labels.cluster }} found changes gone from {{ $labels.target }}"
-          description: "Somebody else removed them. `strongroom snapshot status` says what can still be restored; a snapshot was shipped at once if one was needed."
+          summary: Shipped changes have disappeared.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} found changes gone from {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroomchangesmissing"
       - alert: StrongroomDrillFailures
         expr: sum by (cluster, cluster_id, member, target, reason) (increase(strongroom_offsite_drill_failures_total{reason!="bad"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 3
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} of {{ $labels.cluster }} cannot drill snapshots of {{ $labels.target }}: {{ $labels.reason }}"
+          summary: Restore drills cannot run.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} cannot drill snapshots of {{ $labels.target }}: {{ $labels.reason }}."
+          runbook_url: "docs/operations/alerts.md#strongroomdrillfailures"
       - alert: StrongroomRestoreUnproven
         expr: time() - max by (cluster, cluster_id, target) (strongroom_offsite_last_proven_restore_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 86400
         for: 30m
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "No snapshot of {{ $labels.cluster }} at {{ $labels.target }} was restored by a drill for a day"
+          summary: No restore was proven for a day.
+          description: "No snapshot of {{ $labels.cluster }} at {{ $labels.target }} was restored by a drill for a day."
+          runbook_url: "docs/operations/alerts.md#strongroomrestoreunproven"
       - alert: StrongroomSnapshotsUnproven
         expr: max by (cluster, cluster_id, target) (strongroom_offsite_unproven_snapshots * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 10
         for: 30m
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} snapshots of {{ $labels.cluster }} at {{ $labels.target }} have not been restored by a drill"
+          summary: Many snapshots are unproven.
+          description: "{{ $value }} snapshots of {{ $labels.cluster }} at {{ $labels.target }} have not been restored by a drill."
+          runbook_url: "docs/operations/alerts.md#strongroomsnapshotsunproven"
       - alert: StrongroomDrillSlow
         expr: max by (cluster, cluster_id, target) (strongroom_offsite_drill_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:speaker) > 3600
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "Restoring a snapshot of {{ $labels.cluster }} at {{ $labels.target }} takes {{ $value | humanizeDuration }}"
+          summary: A restore is slow.
+          description: "Restoring a snapshot of {{ $labels.cluster }} at {{ $labels.target }} takes {{ $value | humanizeDuration }}."
+          runbook_url: "docs/operations/alerts.md#strongroomdrillslow"
   - name: strongroom-nodes
     rules:
       - alert: StrongroomLogUnread
         expr: increase(strongroom_log_lines_dropped_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "Nobody reads the log of {{ $labels.member }} of {{ $labels.cluster }}: lines are dropped"
+          summary: Log lines are dropped.
+          description: "Nobody reads the log of {{ $labels.member }} of {{ $labels.cluster }}: lines are dropped."
+          runbook_url: "docs/operations/alerts.md#strongroomlogunread"
       - alert: StrongroomLogContradicted
         expr: increase(strongroom_log_contradictions_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "A member had a committed entry otherwise than {{ $labels.member }} of {{ $labels.cluster }}: its log says which"
+          summary: Members disagree about a committed entry.
+          description: "A member had a committed entry otherwise than {{ $labels.member }} of {{ $labels.cluster }}: its log says which."
+          runbook_url: "docs/operations/alerts.md#strongroomlogcontradicted"
       - alert: StrongroomDiskDoesNotAnswer
         expr: strongroom_log_disk_waits_seconds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 10
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.member }} of {{ $labels.cluster }} has not answered for {{ $value | humanizeDuration }}"
-          description: "The node waits for it and takes no writes; the others go on while they are a majority."
+          summary: A disk does not answer.
+          description: "The disk of {{ $labels.member }} of {{ $labels.cluster }} has not answered for {{ $value | humanizeDuration }}."
+          runbook_url: "docs/operations/alerts.md#strongroomdiskdoesnotanswer"
       - alert: StrongroomScrubOverdue
         expr: (time() - strongroom_scrub_completed_timestamp_seconds) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
         for: 2d # a new node has so long for its first pass
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.member }} of {{ $labels.cluster }} has not checked all of its data for a week, or never"
-          description: "Damage would go unnoticed. Raise storage.scrub_bytes_per_second, or lower storage.scrub_interval_ms."
+          summary: Data has not been checked.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} has not checked all of its data for a week, or never."
+          runbook_url: "docs/operations/alerts.md#strongroomscruboverdue"
       - alert: StrongroomCertificateEnds
         expr: strongroom_certificate_days_left * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 30
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days"
-          description: "docs/operations/certificates.md: new files are taken without a restart."
+          summary: A certificate expires within 30 days.
+          description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days."
+          runbook_url: "docs/operations/alerts.md#strongroomcertificateends"
       - alert: StrongroomCertificateEndsNow
         expr: strongroom_certificate_days_left * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 7
-        labels: {severity: page}
+        labels: {severity: critical}
         annotations:
-          summary: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days"
-          description: "When it has, nobody can connect any more: docs/operations/certificates.md"
+          summary: A certificate expires within 7 days.
+          description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days."
+          runbook_url: "docs/operations/alerts.md#strongroomcertificateendsnow"
       - alert: StrongroomFloodOfConnections
         expr: sum by (cluster, cluster_id, member) (rate(strongroom_client_handshakes_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 50
         for: 5m
-        labels: {severity: ticket}
+        labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} connections a second without a certificate reach {{ $labels.member }} of {{ $labels.cluster }}"
-          description: "Clients get through. docs/operations/attacks.md: keep whoever it is away from the port."
+          summary: The client port is flooded.
+          description: "{{ $value }} connections a second without a certificate reach {{ $labels.member }} of {{ $labels.cluster }}."
+          runbook_url: "docs/operations/alerts.md#strongroomfloodofconnections"
+      - alert: StrongroomSlowSyncs
+        expr: histogram_quantile(0.99, rate(strongroom_log_fsync_duration_seconds_bucket[2m])) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.25
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Disk syncs are slow.
+          description: "One sync in a hundred takes {{ $labels.member }} of {{ $labels.cluster }} {{ $value | humanizeDuration }} or more."
+          runbook_url: "docs/operations/alerts.md#strongroomslowsyncs"
+      - alert: StrongroomDiskFull
+        expr: strongroom_has_space * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A disk is full.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} refuses puts."
+          runbook_url: "docs/operations/alerts.md#strongroomdiskfull"
+      - alert: StrongroomDiskFilling
+        expr: strongroom_disk_free_bytes / strongroom_disk_size_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 0.15
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk is nearly full.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its disk left."
+          runbook_url: "docs/operations/alerts.md#strongroomdiskfilling"
+      - alert: StrongroomDescriptorsShort
+        expr: strongroom_process_open_fds / strongroom_process_max_fds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: File descriptors are short.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its file descriptors."
+          runbook_url: "docs/operations/alerts.md#strongroomdescriptorsshort"

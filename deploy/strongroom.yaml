@@ -113,7 +113,7 @@ peer:
   #   - name: n2
   #     peer_address: 10.0.2.7:2380
 
-# The port for people and Prometheus: /livez, /readyz, /health, /metrics over HTTP.
+# The port for people and Prometheus: /, /livez, /readyz, /health, /metrics over HTTP.
 admin:
   # On anything but a loopback address tls is required.
   listen: 127.0.0.1:2381
@@ -121,7 +121,8 @@ admin:
   # tls:
   #   certificate: /etc/strongroom/tls/n1.crt
   #   private_key: /etc/strongroom/tls/n1.key
-  #   ca: /etc/strongroom/tls/ca.crt
+  #   # A CA of its own, so that monitoring has no certificate that reads records.
+  #   ca: /etc/strongroom/tls/monitoring-ca.crt
 
 storage:
   # Address space for the database file, 64 MiB to 64 TiB: the most that it can ever grow to. It

@@ -72,7 +72,7 @@ tests:
       - expr: count by (alertname, cluster, cluster_id) (ALERTS{alertstate="firing", alertname!~".*Refused|.*Failures"})
         eval_time: 13h
         exp_samples:
-          - labels: '{alertname="StrongroomNobodySpeaks", cluster="records", cluster_id="1"}'
+          - labels: '{alertname="StrongroomNoLeader", cluster="records", cluster_id="1"}'
             value: 1
   # Somebody deletes at the target.
   - interval: 1m

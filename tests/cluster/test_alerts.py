@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """deploy/alerts.yaml, as Prometheus understands it: one cluster that is well silences no other."""
 
+import json
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -25,3 +27,76 @@ def test_the_rules_can_be_read():
 
 def test_a_cluster_that_is_well_silences_no_other():
     promtool("test", "rules", HERE / "alerts.yaml")
+
+
+RULES = HERE.parents[1] / "deploy" / "alerts.yaml"
+ALERTS = re.findall(r"alert: Strongroom(\w+)", RULES.read_text())
+# Alert: after so many minutes, metric, values that raise it, values that do not, other series.
+CASES = {
+    "NoLeader": (2, "has_leader", "0", "1", {}),
+    "ClusterUnreachable": (90, "up", "1 0", "1", {"node_info": "1 stale _"}),
+    "MemberDown": (3, "member_up", "0", "1 1 0", {}),
+    "MemberNotScraped": (6, "up", "0", "1", {"member_up": "1"}),
+    "MemberBehind": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
+    "LeaderChanges": (10, "leader_changes_total", "0+2", "0 5", {}),
+    "ReplicasDiffer": (3, "replica_unclear_total", "0 1", "1", {}),
+    "FailedLogins": (3, "logins_failed_total", "0 30", "0+1", {}),
+    "SnapshotOverdue": (7, 'offsite_age_seconds,kind="snapshot"', "37000", "18000", {}),
+    "SnapshotNever": (32, 'offsite_last_success_timestamp_seconds,kind="snapshot"', "0", "1", {}),
+    "OffsiteLag": (7, "offsite_lag_seconds", "301", "20", {}),
+    "OffsiteFailures": (9, "offsite_failures_total", "0+1", "0 2", {}),
+    "OffsiteRefused": (3, 'offsite_failures_total,reason="full"', "0 1", "1", {}),
+    "SnapshotBad": (2, "offsite_last_drill_good", "0", "1", {}),
+    "SnapshotsMissing": (2, "offsite_missing_snapshots", "1", "0", {}),
+    "ChangesMissing": (3, 'offsite_missed_total,kind="changes"', "0 1", "1", {}),
+    "DrillFailures": (9, "offsite_drill_failures_total", "0+1", "0 1", {}),
+    "RestoreUnproven": (32, "offsite_last_proven_restore_timestamp_seconds", "-90000", "0", {}),
+    "SnapshotsUnproven": (32, "offsite_unproven_snapshots", "11", "10", {}),
+    "DrillSlow": (2, "offsite_drill_duration_seconds", "3601", "600", {}),
+    "LogUnread": (3, "log_lines_dropped_total", "0 1", "1", {}),
+    "LogContradicted": (3, "log_contradictions_total", "0 1", "1", {}),
+    "DiskDoesNotAnswer": (1, "log_disk_waits_seconds", "11", "2", {}),
+    "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
+    "CertificateEnds": (1, "certificate_days_left", "29", "30", {}),
+    "CertificateEndsNow": (1, "certificate_days_left", "6", "7", {}),
+    "FloodOfConnections": (11, "client_handshakes_failed_total", "0+6000", "0+60", {}),
+    "SlowSyncs": (6, 'log_fsync_duration_seconds_bucket,le="0.1"', "0+90", "0+100",
+                  {f'log_fsync_duration_seconds_bucket,le="{le}"': "0+100" for le in ("1", "+Inf")}),
+    "DiskFull": (2, "has_space", "0", "1", {}),
+    "DiskFilling": (16, "disk_free_bytes", "14", "16", {"disk_size_bytes": "100"}),
+    "DescriptorsShort": (6, "process_open_fds", "91", "89", {"process_max_fds": "100"}),
+}
+
+
+def series_of(cluster, metrics):
+    for metric, values in {"node_info": "1", "has_leader": "1", "is_leader": "1", **metrics}.items():
+        name, _, labels = metric.partition(",")
+        if name == "node_info":
+            labels = f'cluster="records", cluster_id="{cluster}", member="n1"'
+        elif name.startswith("member_"):
+            labels = 'member="n1"'
+        name = name if name == "up" else f"strongroom_{name}"
+        yield {"series": f'{name}{{job="s", instance="{cluster}", {labels}}}', "values": f"{values}x100"}
+
+
+def test_each_alert_fires_for_the_cluster_that_is_ill_and_not_for_the_other(tmp_path):
+    tests = {"1m": [], "1h": []}  # days pass in longer steps
+    for alert in ALERTS:
+        minutes, metric, ill, well, others = CASES[alert]
+        step = "1m" if minutes < 100 else "1h"
+        tests[step].append({
+            "interval": step,
+            "input_series": [*series_of("ill", {**others, metric: ill}), *series_of("well", {**others, metric: well})],
+            "promql_expr_test": [{
+                "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="Strongroom{alert}"}})',
+                "eval_time": f"{minutes}m", "exp_samples": [{"labels": '{cluster_id="ill"}', "value": 1}]}]})
+    for step, some in tests.items():
+        (tmp_path / step).write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": step, "tests": some}))
+        promtool("test", "rules", tmp_path / step)
+
+
+def test_each_alert_has_its_runbook():
+    runbooks = "docs/operations/alerts.md"
+    assert re.findall(r"## Strongroom(\w+)", (HERE.parents[1] / runbooks).read_text()) == ALERTS
+    assert re.findall(r'runbook_url: "(.*)"', RULES.read_text()) == [
+        f"{runbooks}#strongroom{alert.lower()}" for alert in ALERTS]

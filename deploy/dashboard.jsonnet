@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Grafana dashboard. After a change: jsonnet deploy/dashboard.jsonnet >deploy/dashboard.json
+local source = { type: 'prometheus', uid: '${datasource}' };
+local info = 'strongroom_node_info{cluster="$cluster"}';
+local each(expr) = '%s * on (job, instance) group_left (member) %s' % [expr, info];
+local gauge(name) = each('strongroom_' + name);
+local rate(name) = each('rate(strongroom_%s[$__rate_interval])' % name);
+local p99(name) = 'histogram_quantile(0.99, sum by (member, le) (%s))' % rate(name + '_seconds_bucket');
+local ofLeader(name) = 'strongroom_%s and on (job, instance) (%s == 1)' % [name, gauge('is_leader')];
+
+local panel(type, title, unit, target) = {
+  type: type,
+  title: title,
+  datasource: source,
+  targets: [target { refId: 'A' }],
+  fieldConfig: { defaults: { unit: unit }, overrides: [] },
+};
+local stat(title, unit, expr, below, limit, above) = panel('stat', title, unit, { expr: expr, instant: true }) {
+  fieldConfig+: { defaults+: {
+    thresholds: { mode: 'absolute', steps: [{ color: below, value: null }, { color: above, value: limit }] },
+  } },
+};
+local plot(title, unit, expr, by='member') = panel('timeseries', title, unit, { expr: expr, legendFormat: '{{%s}}' % by }) {
+  fieldConfig+: { defaults+: { min: 0, custom: { fillOpacity: 10 } } },
+};
+
+local stats = [
+  stat('Leaders', 'none', 'sum(%s)' % gauge('is_leader'), 'red', 1, 'green'),
+  stat('Zones that may be lost', 'none', 'max(%s)' % gauge('cluster_zones_survivable'), 'red', 1, 'green'),
+  stat('Alarms', 'none', 'sum(max by (alarm) (%s))' % gauge('cluster_alarms'), 'green', 1, 'red'),
+  stat('Since the last snapshot', 's', 'max(%s)' % ofLeader('offsite_age_seconds{kind="snapshot"}'), 'green', 36000, 'red'),
+  stat('Since a proven restore', 's', 'time() - min(%s)' % ofLeader('offsite_last_proven_restore_timestamp_seconds'), 'green', 86400, 'red'),
+  stat('Certificates: days left', 'none', 'min(%s)' % gauge('certificate_days_left'), 'red', 30, 'green'),
+];
+local plots = [
+  plot('Puts', 'ops', rate('puts_total')),
+  plot('Calls by result', 'ops', 'sum by (code) (%s)' % rate('grpc_calls_total'), 'code'),
+  plot('Commits, p99', 's', p99('commit_duration')),
+  plot('Disk syncs, p99', 's', p99('log_fsync_duration')),
+  plot('Round trips to peers, p99', 's', p99('peer_round_trip')),
+  plot('Lag in entries', 'short', 'max by (member) (%s)' % ofLeader('member_lag_entries')),
+  plot('Who leads', 'none', gauge('is_leader')),
+  plot('Database', 'bytes', gauge('db_size_bytes')),
+  plot('Free disk', 'bytes', gauge('disk_free_bytes')),
+  plot('Not shipped yet', 's', 'max by (target) (%s)' % gauge('offsite_lag_seconds'), 'target'),
+  plot('Client connections', 'short', gauge('client_connections')),
+  plot('Watchers', 'short', gauge('watchers')),
+  plot('Failed logins', 'ops', rate('logins_failed_total')),
+  plot('CPU cores', 'short', rate('process_cpu_seconds_total')),
+  plot('Memory', 'bytes', gauge('process_resident_memory_bytes')),
+];
+local grid(panels, top, w, h) = std.mapWithIndex(
+  function(i, one) one { gridPos: { x: i * w % 24, y: top + std.floor(i * w / 24) * h, w: w, h: h } }, panels
+);
+
+{
+  uid: 'strongroom',
+  title: 'Strongroom',
+  schemaVersion: 39,
+  refresh: '30s',
+  graphTooltip: 1,
+  time: { from: 'now-1h', to: 'now' },
+  templating: { list: [
+    { name: 'datasource', type: 'datasource', query: 'prometheus' },
+    { name: 'cluster', type: 'query', datasource: source, refresh: 2, query: 'label_values(strongroom_node_info, cluster)' },
+  ] },
+  panels: std.mapWithIndex(function(i, one) one { id: i + 1 }, grid(stats, 0, 4, 4) + grid(plots, 4, 8, 7)),
+}

@@ -1,0 +1,173 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Prometheus watches a cluster through fifteen minutes of faults, with the rules as we ship them. Each
+fault must raise its alerts. No alert may fire before its fault, long after it, or without one."""
+
+import contextlib
+import os
+import time
+
+import disk
+import faults
+import pytest
+from cluster import wait_for
+from test_offsite import DAY_MS, Shipping
+from test_replica_check import lose_entries
+from watching import Prometheus, light_load, repeating
+
+pytestmark = [pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="only in a soak"),
+              pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))]
+
+# A fault begins, yields, and ends.
+
+
+def load(_, node):
+    with light_load(node):
+        yield
+
+
+def killed(_, *nodes):
+    for node in nodes:
+        node.kill()
+    yield
+    for node in nodes:
+        node.start()
+
+
+def leader_killed(there):
+    yield from killed(there, there.cluster.wait_leader())
+
+
+def leader_paused(there):
+    go_on = faults.pause(there.cluster.wait_leader())
+    yield
+    go_on()
+
+
+def guessed(there, node):
+    for words in ("user add root:sesame-opens", "user grant-role root root", "auth enable"):
+        there.cluster.etcdctl(*words.split(), nodes=[node])
+    for _ in range(25):
+        there.cluster.etcdctl("--user", "nobody:guess", "get", "k", nodes=[node], check=False)
+    there.cluster.etcdctl("--user", "root:sesame-opens", "--dial-timeout=30s", "auth", "disable", nodes=[node])
+    yield
+
+
+def slow(_, node):
+    def stutter():
+        node.disk.freeze()
+        time.sleep(0.6)
+        node.disk.thaw()
+    with repeating(stutter, 0.4):
+        yield
+
+
+def full(_, node):
+    node.disk.fill(leave=10 * disk.MIB)
+    yield
+    node.disk.empty()
+
+
+def frozen(_, node):
+    node.disk.freeze()
+    yield
+    node.disk.thaw()
+
+
+def expiring(there, node):
+    def renew(days):
+        for kind in ("crt", "key"):
+            os.unlink(there.cluster.pki.path(f"{node.name}.{kind}"))
+        there.cluster.pki.make("node", node.name, "--ip", node.address, "--days", days)
+    renew("5")
+    yield
+    renew("500")
+
+
+def target_gone(there):
+    there.target.rename(there.target.with_name("gone"))
+    yield
+
+
+def diverged(there):
+    there.cluster.wait_ready()
+    odd = there.cluster.followers()[0]
+    lose_entries(there.cluster, odd)
+    odd.start()
+    yield
+
+
+# From second, to second, fault, nodes, and alerts. "Alert/member" must name just that member.
+PLAN = [
+    (0, 750, load, [1], []),
+    (15, 25, leader_killed, [], []),
+    (35, 40, leader_paused, [], []),
+    (50, 205, killed, [2], ["MemberDown/n2"]),
+    (65, 110, guessed, [1], ["FailedLogins"]),
+    (220, 305, killed, [2, 3], ["NoLeader"]),
+    (320, 540, slow, [3], ["SlowSyncs/n3"]),
+    (330, 425, full, [2], ["DiskFull/n2"]),
+    (440, 490, expiring, [1], ["CertificateEnds/n1", "CertificateEndsNow/n1"]),
+    (550, 740, frozen, [2], ["DiskDoesNotAnswer/n2", "MemberBehind/n2"]),
+    (500, 900, target_gone, [], ["OffsiteRefused", "OffsiteFailures"]),
+    (755, 840, killed, [1, 2, 3], ["ClusterUnreachable"]),
+    (850, 900, diverged, [], ["ReplicasDiffer"]),
+]
+SETTLES_S = 45  # after its fault an alert ends within this time, and the window of its rate
+WINDOWS_S = {"FailedLogins": 300, "SlowSyncs/n3": 120}
+
+
+@pytest.fixture
+def there(tmp_path):
+    made = Shipping(tmp_path, every_ms=DAY_MS, changes_every_ms=5000, claim_timeout_ms=10000)
+    made.cluster.election_timeout_ms = 1000
+    made.cluster.storage = {"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 20 * disk.MIB}
+    with contextlib.ExitStack() as stack:
+        for node in made.nodes:
+            node.disk = disk.Disk(node.dir / "disk", 96 * disk.MIB)
+            stack.callback(node.disk.close)
+            node.data_dir = node.disk.mountpoint / "data"
+            node.cluster_config = lambda plain=node.cluster_config: {**plain(), "replica_check_ms": 5000}
+            node.write_config()
+        stack.callback(made.cluster.close)
+        for node in made.nodes:
+            stack.callback(node.disk.thaw)
+        made.cluster.start()
+        wait_for(lambda: any(each["proven"] for each in made.list()), "a proven snapshot", timeout=120)
+        yield made
+
+
+def play(there, start):
+    """Returns, for each alert of the plan, the seconds at which its fault really began and ended."""
+    events, spans = [], {}
+    with contextlib.ExitStack() as stack:
+        for begin, end, fault, numbers, alerts in PLAN:
+            steps = fault(there, *(there.nodes[number - 1] for number in numbers))
+            stack.callback(steps.close)
+            events += [(begin, steps, alerts), (end, steps, alerts)]
+        for second, steps, alerts in sorted(events, key=lambda event: event[0]):
+            time.sleep(max(0, start + second - time.time()))
+            for alert in alerts:
+                spans.setdefault(alert, []).append(time.time() - start)
+            next(steps, None)
+    return spans
+
+
+def test_just_the_right_alerts_fire(there, record_property):
+    with Prometheus(there.cluster, 5) as prometheus:
+        prometheus.wait("sum(strongroom:up) == 3")
+        start = time.time()
+        spans = play(there, start)
+        history = prometheus.query('ALERTS{alertstate="firing"}[1h]')
+        groups = prometheus.ask("rules")["groups"]
+    fired = {}
+    for series in history:
+        name = series["metric"]["alertname"].removeprefix("Strongroom")
+        name = name if name in spans else f"{name}/{series['metric'].get('member')}"
+        fired.setdefault(name, []).extend(at - start for at, _ in series["values"])
+    told = ", ".join(f"{name} {min(at):.0f}-{max(at):.0f} s" for name, at in fired.items())
+    record_property("figures", told)
+    assert set(fired) == set(spans), told
+    for name, (begin, end) in spans.items():
+        assert begin <= min(fired[name]), told
+        assert max(fired[name]) <= end + SETTLES_S + WINDOWS_S.get(name, 0), told
+    assert all(rule["health"] == "ok" for group in groups for rule in group["rules"])
