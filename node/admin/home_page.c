@@ -14,7 +14,7 @@
 #define HASH_TEXT_BYTES 45
 
 static const char html[] = {
-#include "home_html.inc"
+#include "node/admin/home_html.inc"
     0};
 
 void sr_home_page(struct sr_buf *page)
