@@ -178,6 +178,10 @@ static int backup_now(struct arguments *arguments, struct sr_err *err)
     }
     struct wanted wanted = {0};
     note_wanted(asked, &wanted);
+    for (size_t i = 0; arguments->no_wait && i < wanted.count; i++) {
+        output_result(json_pack("{ss ss}", "done", "asked", "target", wanted.names[i]),
+                      "%s: asked for a snapshot\n", wanted.names[i]);
+    }
     return arguments->no_wait ? EXIT_DONE : await_backups(arguments, &wanted, err);
 }
 

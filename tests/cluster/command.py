@@ -106,6 +106,11 @@ def findings(result):
     return {line["type"]: line for line in map(json.loads, result.stdout.splitlines())}
 
 
+def told(cluster, *words, **options):
+    """The lines that a command prints with -o json."""
+    return list(map(json.loads, cluster.strongroom(*words, "-o", "json", **options).stdout.splitlines()))
+
+
 def next_line(process):
     assert select.select([process.stdout], [], [], PATIENCE_S)[0]
     return process.stdout.readline().decode().rstrip("\n")

@@ -9,6 +9,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 import messages
 from cluster import free_port, wait_for
+from command import told
 from etcd import Etcd, etcdctl
 
 KEYS = [b"%c/%d" % (letter, number) for letter in b"ab" for number in range(20)]
@@ -72,7 +73,8 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
         add_users(etcd.etcdctl)
         etcd.etcdctl("auth", "enable")
         etcd.etcdctl("--user", "root:of all", "snapshot", "save", tmp_path / "snapshot")
-    one_node.strongroom("import", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    [made] = told(one_node, "import", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    assert (made["type"], made["versions"]) == ("made", 1)
     node.start()
     wait_for(lambda: one_node.etcdctl("--user", "ann:password", "get", "a/1",
                                       check=False).stdout == "a/1\nnote\n", "what ann may read")

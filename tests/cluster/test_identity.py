@@ -6,6 +6,7 @@ import time
 
 import pytest
 from cluster import wait_for
+from command import told
 from faults import pause
 from test_replica_check import metric
 
@@ -62,7 +63,8 @@ def test_a_member_without_its_data_elects_nobody(cluster, holder_restarts):
 
     # The way back.
     assert lost.stop() == 0
-    cluster.strongroom("rebuild", "--config", lost.config_path, nodes=rest)
+    steps = told(cluster, "rebuild", "--config", lost.config_path, nodes=rest)
+    assert [step["done"] for step in steps] == ["removed", "added", "moved"]
     lost.start()
     cluster.strongroom("member", "wait", lost.name, nodes=rest)
     assert cluster.get("acknowledged/19", nodes=[lost]) == "19"

@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 from cluster import Cluster, Pki, to_yaml, wait_for
+from command import told
 
 
 def etcd_members(cluster, **options):
@@ -60,7 +61,10 @@ def test_etcdctl(settled):
     node.start()
     wait_for(lambda: etcd_members(cluster, nodes=founders)[member_id].get("name") == "n4",
              "the place to be taken")
-    cluster.strongroom("member", "wait", "n4")
+    assert told(cluster, "member", "wait", "n4") == [{"done": "ready", "name": "n4"}]
+    assert told(cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}",
+                nodes=founders) == [{"done": "updated", "name": "n4", "id": member_id}]
+    cluster.wait_caught_up()
     local = cluster.etcdctl("get", "key/49", "--consistency=s", "--print-value-only", nodes=[node])
     assert local.stdout == "49\n"
     cluster.etcdctl("member", "promote", member_id, nodes=founders)
@@ -121,7 +125,7 @@ def test_a_new_voter_learns_first(settled):
 def test_the_leader_can_be_removed(settled):
     cluster = settled
     leader = cluster.wait_leader()
-    cluster.strongroom("member", "remove", leader.name, "--force")
+    assert told(cluster, "member", "remove", leader.name, "--force")[0]["done"] == "removed"
     assert leader.wait_exit() != 0
     cluster.forget(leader)
     assert leader.name not in cluster.members()["members"]
@@ -207,7 +211,7 @@ def test_what_would_cost_a_zone_is_refused(settled):
         assert result.returncode == 1 and "FAILED_PRECONDITION" in result.stderr, result.stderr
     cluster.check_alive()
     # It can be forced, which is noted with who did it.
-    result = cluster.strongroom("drain", second.name, "--force", nodes=[third])
+    assert told(cluster, "drain", second.name, "--force", nodes=[third])[0]["done"] == "draining"
     assert second.wait_exit() == 0
     assert 'actor="app"' in second.log() and "rule overridden" in second.log()
     first.start()

@@ -210,6 +210,7 @@ def test_now(shipping):
         assert len(found) == made + 1
         assert said == f"far: snapshot {found[-1]['sequence']}, " \
                        f"revision {found[-1]['revision']}\n"
+    assert there.command("now", "--no-wait") == {"done": "asked", "target": "far"}
 
 
 def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
@@ -236,7 +237,7 @@ def test_what_need_not_be_kept_goes(shipping):
     cluster.start()
     there.wait_snapshots(1)
     for _ in range(3):
-        cluster.strongroom("snapshot", "now")
+        assert there.command("now")["target"] == "far"
     wait_for(lambda: len(there.list()) == 2, "two snapshots to be left")
     listed = [one["sequence"] for one in there.list()]
 
@@ -252,7 +253,7 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
     cluster = there.cluster
 
     def forget(target):
-        return cluster.strongroom("snapshot", "forget", target, check=False)
+        return cluster.strongroom("snapshot", "forget", target, "--json", check=False)
 
     cluster.start()
     there.wait_snapshots(1)
@@ -264,7 +265,8 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
     there.configure()
     cluster.start()
     wait_for(lambda: {one["target"] for one in there.list()} == {"far", "new"}, "both to be known")
-    wait_for(lambda: forget("far").returncode == 0, "far to be forgotten")
+    said = wait_for(lambda: forget("far").stdout, "far to be forgotten")
+    assert json.loads(said) == {"done": "forgotten", "name": "far"}
     assert {one["target"] for one in there.list()} == {"new"}
     assert len(there.objects("snapshots")[0]) == 2  # what lies there stays
 

@@ -71,6 +71,9 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
     first, second, _ = cluster.nodes
     left = [Left(first), Left(second)]
     before = [fingerprint(one.data_dir) for one in left]
+    move(first, "for-a-program")
+    made = findings(recover(cluster, first, left, "--i-know-they-are-gone", "-o", "json"))["made"]
+    assert made["revision"] == cluster.before[0]
     move(first, "recovered")
 
     result = recover(cluster, first, left, "--report")
@@ -191,8 +194,8 @@ def test_what_cannot_be_read_is_said(ruins):
     assert "there is no data directory" in result.stderr, result.stderr
 
 
-def check(node):
-    return subprocess.run([STRONGROOM, "check", "--config", node.config_path],
+def check(node, *options):
+    return subprocess.run([STRONGROOM, "check", "--config", node.config_path, *options],
                           capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 
@@ -207,6 +210,7 @@ def test_check_reads_everything(cluster):
     result = check(node)
     assert result.returncode == 0, result.stderr
     assert "all authentic" in result.stdout
+    assert findings(check(node, "-o", "json"))["checked"]["revision"] == 6
     # A bit in each page that looks like sealed values: some of them are in use.
     path = node.data_dir / "state" / "data.mdb"
     content = bytearray(path.read_bytes())

@@ -141,6 +141,9 @@ def test_a_cluster_comes_back_from_what_it_shipped(shipped):
     assert listing(shipped.path) == files  # nothing was changed, or made
     assert not node.data_dir.exists()
 
+    made = findings(shipped.restore("--to", node.dir / "for-a-program", "-o", "json"))["made"]
+    assert (made["restored_revision"], made["revision"]) == (revision, revision + BUMP)
+
     result = shipped.restore("--signed-by", fingerprint, "--known", str(revision))
     assert result.returncode == 0, result.stderr
     assert f"made {node.data_dir}: member" in result.stdout
