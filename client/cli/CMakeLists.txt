@@ -7,7 +7,7 @@ add_executable(strongroom
     snapshot.c snapshot_print.c source.c status.c strongroom.c text.c txn.c user.c verify.c wait.c
     watch.c)
 target_link_libraries(strongroom PRIVATE
-    strongroom_static sr_proto
+    strongroom_static sr_proto sr_cluster
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl)
 set_target_properties(strongroom PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/client)
 include(GNUInstallDirs)

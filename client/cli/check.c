@@ -40,11 +40,11 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
         status = node.stored_index == 0 ? SR_OK : sr_snapshot_scrub(node.store, &bytes, err);
     }
     if (status == SR_OK) {
-        output_result(json_pack("{ss sI sI sI}", "type", "checked", "last_index",
-                                (json_int_t)node.log_state.last_index, "revision",
-                                (json_int_t)sr_store_revision(node.store), "bytes",
-                                (json_int_t)bytes),
-                      "records  %" PRIu64 " bytes read, all authentic\n", bytes);
+        output_result(
+            json_pack("{ss sI sI sI}", "type", "checked", "last_index",
+                      (json_int_t)node.log_state.last_index, "revision",
+                      (json_int_t)sr_store_revision(node.store), "bytes", (json_int_t)bytes),
+            "records  %s read, all authentic\n", text_size(bytes, (char[TEXT_SIZE_CHARS]){0}));
     }
     sr_survivor_close(&node);
     return status;

@@ -186,9 +186,9 @@ static void print_result(const struct sr_restore_test_result *tested)
     for (size_t i = 0; i < said->state_hash.len; i++) {
         output_result(NULL, "%02x", said->state_hash.data[i]);
     }
-    output_result(NULL,
-                  ", as was signed\nfetched        %" PRIu64 " bytes; all of it took %.1f s\n",
-                  said->bytes, (double)(said->ended_ms - said->begun_ms) / 1000);
+    output_result(NULL, ", as was signed\nfetched        %s; all of it took %.1f s\n",
+                  text_size(said->bytes, (char[TEXT_SIZE_CHARS]){0}),
+                  (double)(said->ended_ms - said->begun_ms) / 1000);
 }
 
 static int put_result(struct drill *drill, const struct sr_restore_test_result *tested)

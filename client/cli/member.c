@@ -13,6 +13,8 @@
 #include "client/cli/members.h"
 #include "client/cli/newfile.h"
 #include "client/cli/options.h"
+#include "node/cluster/zones.h"
+#include "proto/limits.h"
 
 #define TOKEN_BYTES_MAX 2048
 #define CLIENT_URLS_MAX 16
@@ -67,6 +69,29 @@ static int report_misuse(const struct arguments *arguments, const char *what)
     return output_failure(arguments->remote.command, EXIT_USAGE, NULL, "%s", what);
 }
 
+/* Warn if the cluster can lose fewer zones once @voter votes. No rule refuses that: it is a step on
+ * the way from three voters to five, and in replacing one. */
+static void warn_of_zones(struct sr_remote *remote, const Member *voter)
+{
+    struct sr_err err = {0};
+    const Members *members = members_fetch(remote, &err);
+    struct sr_zone_member voters[SR_MEMBERS_MAX + 1] = {{.zone = voter->zone, .voter = true}};
+    size_t count = 1;
+    for (size_t i = 0; members != NULL && i < members->n_members && i < SR_MEMBERS_MAX; i++) {
+        const Member *other = members->members[i];
+        if (other->id != voter->id && other->wanted == STRONGROOM__V1__ROLE__VOTER) {
+            voters[count++] = (struct sr_zone_member){.zone = other->zone, .voter = true};
+        }
+    }
+    int before = sr_zones_survivable_at_best(voters + 1, count - 1);
+    int after = sr_zones_survivable_at_best(voters, count);
+    if (after < before) {
+        output_warning("once %s votes, zones survivable falls from %d to %d: add a voter in "
+                       "another zone, or remove one in zone %s",
+                       member_name(voter), before, after, voter->zone);
+    }
+}
+
 /* ---- list ---- */
 
 static int list_members(struct arguments *arguments)
@@ -79,7 +104,7 @@ static int list_members(struct arguments *arguments)
     if (output_is_json()) {
         members_print_json(members);
     } else {
-        members_print_table(members);
+        members_print_table(&arguments->remote, members);
     }
     return EXIT_DONE;
 }
@@ -156,8 +181,13 @@ static int add_member(struct arguments *arguments)
     }
     output_result(added, "added  %s (%" PRIx64 "), zone %s, %s\n", response->member->name,
                   response->member->id, response->member->zone, response->member->peer_address);
-    return keep_token(arguments, response->token, &err) == SR_OK ? EXIT_DONE
-                                                                 : report_failure(arguments, &err);
+    if (keep_token(arguments, response->token, &err) != SR_OK) {
+        return report_failure(arguments, &err);
+    }
+    if (!arguments->learner) {
+        warn_of_zones(&arguments->remote, response->member);
+    }
+    return EXIT_DONE;
 }
 
 /* ---- remove, update, promote: changes of an existing member ---- */
@@ -227,8 +257,13 @@ static int promote_member(struct arguments *arguments)
     Strongroom__V1__MemberPromoteRequest request = STRONGROOM__V1__MEMBER_PROMOTE_REQUEST__INIT;
     request.id = member->id;
     request.force = arguments->force;
-    return call_change(arguments, "MemberPromote", &request.base,
-                       &strongroom__v1__member_promote_response__descriptor, "promoted", member);
+    int code =
+        call_change(arguments, "MemberPromote", &request.base,
+                    &strongroom__v1__member_promote_response__descriptor, "promoted", member);
+    if (code == EXIT_DONE) {
+        warn_of_zones(&arguments->remote, member);
+    }
+    return code;
 }
 
 /* ---- The command ---- */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Everything comes from one MemberStatus call: the node that answers tells what it knows, also
- * without a majority. So "?" and "not known" mean that this node has not heard from a leader.
+ * All but versions comes from one MemberStatus call: the node that answers tells what it knows,
+ * also without a majority. So "?" and "not known" mean that this node has not heard from a leader.
  */
 #include "client/cli/members.h"
 #include "proto/member.h"
@@ -15,12 +15,23 @@
 #include "client/cli/output.h"
 #include "storage/backup/rfc3339.h"
 
+#define VERSION_TIMEOUT_MS 2000
+
+static int compare_names(const void *a, const void *b)
+{
+    return strverscmp((*(Member *const *)a)->name, (*(Member *const *)b)->name);
+}
+
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
 {
     Strongroom__V1__MemberStatusRequest request = STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
-    return (const Members *)sr_remote_call(remote, "MemberStatus", REMOTE_READ, &request.base,
-                                           &strongroom__v1__member_status_response__descriptor,
-                                           NULL, err);
+    Members *members =
+        (Members *)sr_remote_call(remote, "MemberStatus", REMOTE_READ, &request.base,
+                                  &strongroom__v1__member_status_response__descriptor, NULL, err);
+    if (members != NULL && members->n_members > 1) {
+        qsort(members->members, members->n_members, sizeof(Member *), compare_names);
+    }
+    return members;
 }
 
 const Member *members_by_id(const Members *members, uint64_t id)
@@ -168,10 +179,32 @@ static void set_progress(struct output_table *table, size_t column, const Member
     }
 }
 
-void members_print_table(const Members *members)
+static bool is_from(const Members *answer, const Member *member)
 {
-    static const char *const titles[] = {"NAME",  "ID",    "ZONE",         "ROLE",
-                                         "STATE", "LEVEL", "PEER ADDRESS", "CLIENT URLS"};
+    return answer != NULL && answer->header != NULL && answer->header->member_id == member->id;
+}
+
+/* Only a member itself knows its version. */
+static void set_version(struct output_table *table, size_t column, const struct sr_remote *remote,
+                        const Members *answer, const Member *member)
+{
+    struct sr_err err = {0};
+    struct sr_remote own;
+    sr_remote_open_like(&own, remote);
+    if (!is_from(answer, member) && member->up && member->n_client_urls > 0) {
+        own.timeout_ms = VERSION_TIMEOUT_MS;
+        sr_remote_redirect(&own, member->client_urls, 1);
+        answer = members_fetch(&own, &err);
+    }
+    output_table_set(table, column, "%s",
+                     is_from(answer, member) && *answer->version != 0 ? answer->version : "?");
+    sr_remote_close(&own);
+}
+
+void members_print_table(const struct sr_remote *remote, const Members *members)
+{
+    static const char *const titles[] = {"NAME",  "ID",      "ZONE",         "ROLE",       "STATE",
+                                         "LEVEL", "VERSION", "PEER ADDRESS", "CLIENT URLS"};
     struct output_table table;
     output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
     for (size_t i = 0; i < members->n_members; i++) {
@@ -184,10 +217,11 @@ void members_print_table(const Members *members)
                          member->id == members->leader ? "leader" : member_role(member));
         set_progress(&table, 4, members, member);
         output_table_set(&table, 5, "%u", member->feature_level);
-        output_table_set(&table, 6, "%s", member->peer_address);
+        set_version(&table, 6, remote, members, member);
+        output_table_set(&table, 7, "%s", member->peer_address);
         char urls[OUTPUT_CELL_BYTES];
         join_urls(member, urls, sizeof(urls));
-        output_table_set(&table, 7, "%s", urls);
+        output_table_set(&table, 8, "%s", urls);
     }
     output_table_close(&table);
 }
@@ -284,6 +318,7 @@ void members_print_json(const Members *members)
     sr_json_begin(&json, NULL, '{');
     output_json_id(&json, "cluster_id", members->header == NULL ? 0 : members->header->cluster_id);
     output_json_id(&json, "answered_by", members->header == NULL ? 0 : members->header->member_id);
+    sr_json_text(&json, "version", members->version);
     output_json_id(&json, "leader", members->leader);
     sr_json_integer(&json, "zones_survivable", members->zones_survivable);
     sr_json_bool(&json, "has_progress", members->has_progress);

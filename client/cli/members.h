@@ -12,8 +12,8 @@
 typedef Strongroom__V1__MemberStatusResponse Members;
 typedef Strongroom__V1__Member Member;
 
-/* Ask the cluster for its members. The result lives in the remote's arena. NULL: no endpoint has
- * answered, and @err says why. */
+/* Ask the cluster for its members, and sort them by name. The result lives in the remote's arena.
+ * NULL: no endpoint has answered, and @err says why. */
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err);
 /* The member with this name, or with this id in hexadecimal. NULL: there is none. */
 const Member *members_find(const Members *members, const char *name_or_id);
@@ -31,8 +31,8 @@ const char *member_role(const Member *member);
 /* Its name, or "(not taken)" for a place without a node. */
 const char *member_name(const Member *member);
 
-/* Print all members on standard output. */
-void members_print_table(const Members *members);
+/* Print all members on standard output. For the table, each that is up is asked for its version. */
+void members_print_table(const struct sr_remote *remote, const Members *members);
 void members_print_json(const Members *members);
 /* Print facts about the cluster, one on each line. */
 void members_print_summary(const Members *members);

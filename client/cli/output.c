@@ -174,6 +174,25 @@ void output_result(json_t *object, const char *format, ...)
 
 /* ---- Failures ---- */
 
+void output_warning(const char *format, ...)
+{
+    char text[2 * SR_ERR_TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    struct sr_buf safe = {0};
+    text_escape(strongroom_text(text), false, &safe);
+    sr_buf_append_u8(&safe, 0);
+    (void)fflush(stdout);
+    if (is_json) {
+        output_object_to(stderr, json_pack("{ss}", "warning", safe.data));
+    } else {
+        fprintf(stderr, "warning: %s\n", (const char *)safe.data);
+    }
+    sr_buf_close(&safe);
+}
+
 int output_failure(const char *command, int exit_code, const char *advice, const char *format, ...)
 {
     char text[2 * SR_ERR_TEXT_MAX];

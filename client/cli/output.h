@@ -59,6 +59,8 @@ void output_object_to(FILE *out, json_t *object);
  */
 void output_result(json_t *object, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* Warn on standard error. Programs get {"warning": TEXT}. */
+void output_warning(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Tell why @command has failed, and then @advice: what to do next. NULL points to --help.
  * Returns @exit_code. */
 int output_failure(const char *command, int exit_code, const char *advice, const char *format, ...)

@@ -142,10 +142,20 @@ static bool is_done(const struct wanted *wanted, const Strongroom__OffsiteRecord
     return true;
 }
 
+/* Tell @reason, unless it is empty or was @told last. */
+static void warn_once(const char *about, const char *reason, char told[SR_ERR_TEXT_MAX])
+{
+    if (*reason != 0 && strncmp(reason, told, SR_ERR_TEXT_MAX - 1) != 0) {
+        output_warning("%s: the last try failed: %s; still waiting", about, reason);
+        (void)snprintf(told, SR_ERR_TEXT_MAX, "%s", reason);
+    }
+}
+
 static int await_backups(struct arguments *arguments, const struct wanted *wanted,
                          struct sr_err *err)
 {
     uint64_t give_up_ns = sr_clock_monotonic_ns() + arguments->patience_s * UINT64_C(1000000000);
+    char told[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {""}; /* the last: of the cluster */
     while (sr_clock_monotonic_ns() < give_up_ns) {
         sr_arena_reset(&arguments->remote.arena);
         const Offsite *offsite = fetch_offsite(&arguments->remote, err);
@@ -160,6 +170,13 @@ static int await_backups(struct arguments *arguments, const struct wanted *wante
                               chain->last_sequence, chain->until_revision);
             }
             return EXIT_DONE;
+        }
+        warn_once("asking the cluster", offsite == NULL ? err->text : "",
+                  told[SR_BACKUP_TARGETS_MAX]);
+        for (size_t i = 0; offsite != NULL && i < wanted->count; i++) {
+            const Strongroom__OffsiteChain *chain =
+                snapshot_chain(offsite->record, wanted->names[i], 'F');
+            warn_once(wanted->names[i], chain == NULL ? "" : chain->failure, told[i]);
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }

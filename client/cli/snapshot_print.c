@@ -64,7 +64,7 @@ static const char *proof_text(const Strongroom__OffsiteEntry *entry)
 void snapshot_print_list(const Offsite *offsite, const char *target)
 {
     static const char *const titles[] = {"TARGET", "SEQUENCE", "REVISION",    "TAKEN",
-                                         "BYTES",  "RESTORED", "LOCKED UNTIL"};
+                                         "SIZE",   "RESTORED", "LOCKED UNTIL"};
     struct output_table table;
     output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
     for (size_t i = 0; i < offsite->record->n_entry; i++) {
@@ -78,7 +78,7 @@ void snapshot_print_list(const Offsite *offsite, const char *target)
         output_table_set(&table, 1, "%" PRIu64, entry->sequence);
         output_table_set(&table, 2, "%" PRId64, entry->revision);
         output_table_set(&table, 3, "%s", time_text(text, entry->begun_ms));
-        output_table_set(&table, 4, "%" PRIu64, entry->size);
+        output_table_set(&table, 4, "%s", text_size(entry->size, (char[TEXT_SIZE_CHARS]){0}));
         output_table_set(&table, 5, "%s", proof_text(entry));
         output_table_set(&table, 6, "%s",
                          entry->locked_until_ms == 0 ? "-"

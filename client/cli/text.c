@@ -137,3 +137,15 @@ json_t *text_json_id(uint64_t id)
 {
     return json_sprintf("%" PRIx64, id);
 }
+
+const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS])
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
+    double size = (double)bytes;
+    size_t unit = 0;
+    for (; size >= 1024; unit++) {
+        size /= 1024;
+    }
+    snprintf(out, TEXT_SIZE_CHARS, "%.*f %s", unit > 0, size, units[unit]);
+    return out;
+}

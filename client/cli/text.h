@@ -16,6 +16,9 @@ struct strongroom_bytes text_of(const struct sr_buf *buf);
 size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out);
 /* Print them like that on standard output. */
 void text_print(struct strongroom_bytes bytes, bool keeps_lines);
+#define TEXT_SIZE_CHARS 24
+/* Write @bytes with a unit, as "1.5 MiB". Returns @out. */
+const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS]);
 /* Read all of @text as a decimal number from @least to @most. False: it is none. */
 bool text_to_number(const char *text, int64_t least, int64_t most, int64_t *ret);
 /* Read all of @text as the hexadecimal id of a lease. False: it is none. */

@@ -38,7 +38,8 @@ static void log_broken_rule(const struct sr_config *config, uint64_t self, struc
                                   (int)config->cluster.zones_min, sentence);
         }
     }
-    if (rule != SR_RULE_NONE) {
+    /* The only member has no better way to stop. */
+    if (rule != SR_RULE_NONE && record->n_members > 1) {
         sr_log(SR_LOG_WARN, "audit", "rule overridden",
                "actor=\"stop\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"",
                sr_rule_action_name(SR_ACTION_DRAIN), self, sr_rule_name(rule), sentence);

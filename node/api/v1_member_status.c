@@ -148,6 +148,7 @@ void service_member_status(struct sr_service *service, struct sr_call *call,
     struct view view = {.response = STRONGROOM__V1__MEMBER_STATUS_RESPONSE__INIT};
     Strongroom__V1__Scrub scrub = scrub_of(context->store);
     view.response.scrub = &scrub;
+    view.response.version = (char[]){STRONGROOM_VERSION};
     view.response.leader = info.leader;
     view.response.epoch = record->epoch;
     view.response.feature_level =

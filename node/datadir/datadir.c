@@ -28,6 +28,7 @@
 #define REMOVED_FOR_GOOD 2
 #define FORMAT_NUMBER    1
 #define FORMAT_TEXT_MAX  512
+#define NAME_FIELD       "\ncluster_name="
 #define CHECKSUM_LINE    "crc32=%08" PRIx32
 
 static int join_path(char *out, const char *dir, const char *name, struct sr_err *err)
@@ -82,10 +83,10 @@ static int write_format(const struct sr_datadir *dir, struct sr_err *err)
     snprintf(text, sizeof(text),
              "strongroom data directory\n"
              "format=%d\ncompatible=%" PRIx64 "\nincompatible=0\n"
-             "cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nincarnation=%016" PRIx64
-             "\nremoved=%d\nstarted=%d\n",
+             "cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nincarnation=%016" PRIx64 NAME_FIELD
+             "%.63s\nremoved=%d\nstarted=%d\n",
              FORMAT_NUMBER, dir->compatible, dir->cluster_id, dir->member_id, dir->incarnation,
-             dir->removed ? REMOVED_FOR_GOOD : 0, dir->started);
+             dir->cluster_name, dir->removed ? REMOVED_FOR_GOOD : 0, dir->started);
     size_t size = strlen(text);
     snprintf(text + size, sizeof(text) - size, CHECKSUM_LINE "\n", sr_crc32(text, size));
     if (join_path(path, dir->path, "format", err) != SR_OK) {
@@ -176,15 +177,20 @@ static int check_format(struct sr_datadir *dir, const char *text, struct sr_err 
                           dir->path, incompatible);
     }
     if (cluster != dir->cluster_id) {
-        return sr_err_set(err, SR_REFUSED,
-                          "data_dir %s belongs to another cluster (%016" PRIx64
-                          "; the configuration makes %016" PRIx64 ")",
-                          dir->path, cluster, dir->cluster_id);
+        const char *name = strstr(text, NAME_FIELD);
+        name = name == NULL ? "?" : name + strlen(NAME_FIELD);
+        return sr_err_set(
+            err, SR_REFUSED,
+            "data_dir %s belongs to another cluster (%016" PRIx64
+            "; the configuration makes %016" PRIx64
+            "): cluster.name or the names in cluster.members have changed since its first start, "
+            "as \"%.*s\". Change them back, or move it aside if that start was a mistake",
+            dir->path, cluster, dir->cluster_id, (int)strcspn(name, "\n"), name);
     }
     if (member != dir->member_id) {
         return sr_err_set(err, SR_REFUSED,
                           "data_dir %s belongs to another member (%016" PRIx64
-                          "; the configuration makes %016" PRIx64 ")",
+                          "; the configuration makes %016" PRIx64 "): check name and data_dir",
                           dir->path, member, dir->member_id);
     }
     dir->started = started != 0;
@@ -294,6 +300,8 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
     struct sr_datadir dir = {
         .lock_fd = -1, .cluster_id = config->cluster.id, .member_id = sr_config_self(config)->id};
     int status = SR_OK;
+    snprintf(dir.cluster_name, sizeof(dir.cluster_name), "%s",
+             config->cluster.name ? config->cluster.name : "?");
     if (snprintf(dir.path, sizeof(dir.path), "%s", config->data_dir) >= (int)sizeof(dir.path)) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }

@@ -29,6 +29,7 @@ struct sr_datadir {
     char path[PATH_MAX];
     char log_path[PATH_MAX];
     char state_path[PATH_MAX];
+    char cluster_name[64]; /* only for messages */
     uint64_t cluster_id;
     uint64_t member_id;
     uint64_t compatible;  /* optional features of the format; unknown ones are kept */

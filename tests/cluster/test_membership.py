@@ -103,7 +103,9 @@ def test_a_new_voter_learns_first(settled):
     """Without --learner it becomes a voter by itself; until it is there nobody waits for it."""
     cluster = settled
     node = cluster.new_node("n4", "b", cluster.dir / "token")
-    output = add(cluster, node, "--token-file", cluster.dir / "token").stdout
+    result = add(cluster, node, "--token-file", cluster.dir / "token")
+    assert "zones survivable falls from 1 to 0" in result.stderr
+    output = result.stdout
     assert "added  n4" in output
     token = (cluster.dir / "token").read_text().strip()
     assert len(token) == 64 and token not in output

@@ -210,6 +210,7 @@ def test_now(shipping):
         assert len(found) == made + 1
         assert said == f"far: snapshot {found[-1]['sequence']}, " \
                        f"revision {found[-1]['revision']}\n"
+    assert "B  " in cluster.strongroom("snapshot", "list").stdout
     assert there.command("now", "--no-wait") == {"done": "asked", "target": "far"}
 
 
@@ -220,10 +221,11 @@ def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
     cluster.start()
     there.wait_snapshots(1)
     there.target.rename(away)
-    asked = cluster.strongroom("snapshot", "now", "--for", "2", check=False)
+    asked = cluster.strongroom("snapshot", "now", "--for", "1", check=False)
     assert asked.returncode == 1
     failure = wait_for(lambda: there.status()["snapshots"].get("failure"), "the failure to be told")
     assert str(there.target) in failure
+    assert "warning: far: " in cluster.strongroom("snapshot", "now", "--for", "1", check=False).stderr
     away.rename(there.target)
     there.wait_snapshots(2)
     assert there.status()["snapshots"]["failure"] == ""

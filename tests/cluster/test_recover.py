@@ -209,7 +209,7 @@ def test_check_reads_everything(cluster):
     assert node.stop() == 0
     result = check(node)
     assert result.returncode == 0, result.stderr
-    assert "all authentic" in result.stdout
+    assert " KiB read, all authentic" in result.stdout
     assert findings(check(node, "-o", "json"))["checked"]["revision"] == 6
     # A bit in each page that looks like sealed values: some of them are in use.
     path = node.data_dir / "state" / "data.mdb"

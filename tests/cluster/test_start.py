@@ -126,7 +126,7 @@ def test_wrong_missing_and_open_kek(one_node):
 def test_data_of_another_cluster_and_member(one_node):
     node = born(one_node)
     write_config(node, lambda c: c["cluster"].update(name="other"))
-    expect_exit(node, 1, "cannot start", "belongs to another cluster")
+    expect_exit(node, 1, "cannot start", "belongs to another cluster", "cluster.name", r'as \"test\"')
     expect_still_good(one_node, node)
 
 

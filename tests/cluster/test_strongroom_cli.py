@@ -5,12 +5,13 @@ import json
 import pathlib
 import re
 import shutil
+import subprocess
 from concurrent import futures
 
 import disk
 import grpc
 import pytest
-from cluster import Pki, free_port, wait_for
+from cluster import ROOT, Pki, free_port, wait_for
 
 
 def test_status(shared):
@@ -27,6 +28,9 @@ def test_status(shared):
     assert status["leader"] == members[leader.name]["id"]
     table = shared.strongroom("status").stdout
     assert f"leader            {leader.name}, zone {leader.zone}" in table
+    assert shared.strongroom("version").stdout.split()[1] == status["version"]
+    wait_for(lambda: shared.strongroom("status").stdout.count(f" {status['version']} ") == 3, "all versions")
+    wait_for(lambda: f"leader={status['leader']:0>16} " in shared.followers()[0].log(), "the id in the log")
     # The ids are those that etcdctl knows.
     listed = shared.etcdctl("member", "list").stdout
     for member in members.values():
@@ -36,7 +40,7 @@ def test_status(shared):
 def test_member_list(shared):
     lines = shared.strongroom("member", "list").stdout.splitlines()
     assert len(lines) == 4
-    assert sorted(line.split()[0] for line in lines[1:]) == ["n1", "n2", "n3"]
+    assert [line.split()[0] for line in lines[1:]] == ["n1", "n2", "n3"]
 
 
 def test_endpoints_are_tried_in_turn(shared):
@@ -114,6 +118,9 @@ class Starting(grpc.GenericRpcHandler):
         self.calls = 0
 
     def service(self, details):
+        if details.method.endswith("/OffsiteStatus"):
+            return grpc.unary_unary_rpc_method_handler(
+                lambda _, context: context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out"))
         if details.method != "/strongroom.v1.Cluster/MemberAdd":
             return None
         return grpc.unary_unary_rpc_method_handler(self.answer)
@@ -236,3 +243,21 @@ def test_drain_means_one_member(cluster):
     cluster.check_alive()
 
 
+def test_a_read_that_fails_has_not_happened(shared, starting):
+    result = shared.strongroom("snapshot", "list", *starting(0)[1], "--timeout", "1", check=False)
+    assert result.returncode == 1 and "may have happened" not in result.stderr
+
+
+def test_the_only_member_stops_without_a_warning(one_node):
+    one_node.start()
+    one_node.wait_caught_up()
+    assert one_node.nodes[0].stop() == 0
+    assert "rule overridden" not in one_node.nodes[0].log()
+
+
+def test_quickstart_avoids_the_ports_of_outgoing_connections(tmp_path):
+    low = pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0]
+    result = subprocess.run([ROOT / "deploy/quickstart", "--dir", tmp_path / "q", "--port-base", low],
+                            capture_output=True, text=True, check=False)
+    assert result.returncode != 0 and "outgoing connections" in result.stderr
+    assert not (tmp_path / "q").exists()

@@ -79,7 +79,7 @@ void sr_core_leadership_notice(struct sr_core *core)
         if (leader != 0) {
             sr_count(&core->metrics->leader_changes, 1);
             if (!leads) {
-                sr_log(SR_LOG_INFO, "consensus", "follows", "leader=%" PRIu64 " term=%" PRIu64,
+                sr_log(SR_LOG_INFO, "consensus", "follows", "leader=%016" PRIx64 " term=%" PRIu64,
                        leader, term);
             }
         } else {
@@ -106,7 +106,7 @@ static void transfer_to(struct sr_core *core, uint64_t member, const char *how)
     }
     if (match == raft_last_index(&core->raft)) {
         if (raft_transfer(&core->raft, &core->transfer, member, NULL) == 0) {
-            sr_log(SR_LOG_INFO, "consensus", how, "member=%" PRIu64, member);
+            sr_log(SR_LOG_INFO, "consensus", how, "member=%016" PRIx64, member);
         }
         return;
     }

@@ -16,7 +16,7 @@
 void sr_core_refuse_message(struct sr_core *core, const struct sr_core_peer *peer, const char *why)
 {
     sr_count(&core->metrics->refused_messages, 1);
-    sr_log(SR_LOG_ERROR, "consensus", "message refused", "member=%" PRIu64 " reason=\"%s\"",
+    sr_log(SR_LOG_ERROR, "consensus", "message refused", "member=%016" PRIx64 " reason=\"%s\"",
            peer->id, why);
 }
 

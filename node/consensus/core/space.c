@@ -64,7 +64,7 @@ void sr_core_space_turn(struct sr_core *core)
         best_voter(core, core->log_full ? core->persisted + 1 : raft_last_index(&core->raft));
     if (best != 0 && raft_transfer(&core->raft, &core->transfer, best, NULL) == 0) {
         sr_log(SR_LOG_WARN, "consensus", "hands leadership over: its disk is full",
-               "member=%" PRIu64, best);
+               "member=%016" PRIx64, best);
         space->not_before_ms = core->now_ms + RETRY_MS;
     }
 }
