@@ -18,7 +18,7 @@ endforeach()
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 foreach(package libuv openssl lmdb libprotobuf-c libnghttp2 libcyaml libmicrohttpd gnutls libcurl expat libzstd zlib libargon2 libcrypt
-        jansson libisal raft)
+        jansson libisal libarchive libdw raft)
     pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
 find_library(HTTP_PARSER http_parser REQUIRED) # it has no .pc file

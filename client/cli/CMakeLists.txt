@@ -1,6 +1,7 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
-    auth.c certificate.c check.c completion.c dev.c dev_node.c drill.c export.c help.c import.c import_records.c
+    auth.c certificate.c check.c completion.c debug.c debug_sources.c debug_stacks.c
+    dev.c dev_node.c drill.c export.c help.c import.c import_records.c
     input.c invocation.c job.c keygen.c keys.c lease.c leave.c live_etcd.c loader.c lock.c manual.c
     member.c members.c newfile.c options.c output.c pki.c profile.c progress.c rebuild.c records.c
     recover.c remote.c remote_call.c restore.c restore_options.c restore_print.c role.c settings.c
@@ -8,7 +9,8 @@ add_executable(strongroom
     watch.c)
 target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster
-    sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl)
+    sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl
+    PkgConfig::libarchive PkgConfig::libcurl PkgConfig::libdw)
 set_target_properties(strongroom PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/client)
 include(GNUInstallDirs)
 install(TARGETS strongroom)
