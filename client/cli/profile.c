@@ -14,6 +14,7 @@
 
 #include "base/file.h"
 #include "client/cli/invocation.h"
+#include "client/cli/node_settings.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define FILE_ADVICE     "mend the file, or name another one in STRONGROOM_PROFILES"
@@ -112,6 +113,10 @@ static int edit_settings(struct invocation *call, json_t *file)
     if (*name == 0 || name[strspn(name, NAME_CHARACTERS)] != 0) {
         return output_failure(call->command, EXIT_USAGE, NULL,
                               "a name has letters, digits, dots, dashes and underscores");
+    }
+    if (call->remote.node_config != NULL) {
+        return output_failure(call->command, EXIT_USAGE, NULL,
+                              "a profile cannot keep --node-config");
     }
     json_object_update_missing_new(profiles, json_pack("{s{}}", name));
     json_t *profile = json_object_get(profiles, name);
@@ -215,7 +220,8 @@ static int show_settings(struct invocation *call)
 {
     struct sr_err err = {0};
     const char **values = call->remote.settings;
-    if (settings_complete(values, call->remote.profile, &err) != SR_OK) {
+    if (node_settings_take(&call->remote, &err) != SR_OK ||
+        settings_complete(values, call->remote.profile, &err) != SR_OK) {
         return output_failure(call->command, EXIT_USAGE, NULL, "%s", err.text);
     }
     json_t *object = json_object();

@@ -37,7 +37,6 @@ struct rebuild {
     const char *config_path;
     struct sr_place place; /* of data_dir */
     bool force;
-    char endpoints[8192]; /* client URLs of the other members, if no endpoints are given */
     struct sr_err err;
 };
 
@@ -207,6 +206,19 @@ static int replace_member(struct rebuild *rebuild, const Members *members, const
     return write_token(rebuild, members, old == NULL ? 0 : old->id, response->token);
 }
 
+/* Whether one of cluster.join.peers is among @members. */
+static bool is_ours(const struct sr_config_join *join, const Members *members)
+{
+    for (unsigned i = 0; join != NULL && i < join->peers_count; i++) {
+        for (size_t j = 0; j < members->n_members; j++) {
+            if (strcmp(join->peers[i], members->members[j]->peer_address) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static int rebuild_node(struct rebuild *rebuild)
 {
     const struct sr_config *config = rebuild->config;
@@ -224,43 +236,21 @@ static int rebuild_node(struct rebuild *rebuild)
         return status;
     }
     const Members *members = members_fetch(&rebuild->remote, &rebuild->err);
+    if (members != NULL && rebuild->remote.is_guessed && !is_ours(config->cluster.join, members)) {
+        sr_err_set(&rebuild->err, SR_REFUSED, "%s: its cluster has none of cluster.join.peers",
+                   rebuild->remote.answered);
+        members = NULL;
+    }
     if (members == NULL) {
+        if (rebuild->remote.is_guessed) {
+            rebuild->remote.advice = "name a member that runs with --endpoints";
+        }
         return SR_REFUSED;
     }
     return replace_member(rebuild, members, members_find(members, rebuild->self->name));
 }
 
 /* ---- The command ---- */
-
-/* Take from the node's configuration what neither an option nor the environment names. */
-static void take_from_config(struct rebuild *rebuild)
-{
-    struct sr_remote *remote = &rebuild->remote;
-    const struct sr_config *config = rebuild->config;
-    if (getenv("STRONGROOM_CACERT") == NULL && remote->settings[SETTING_CA] == NULL) {
-        remote->settings[SETTING_CA] = config->client.tls.ca;
-    }
-    if (getenv("STRONGROOM_CERT") == NULL && getenv("STRONGROOM_KEY") == NULL &&
-        remote->settings[SETTING_CERTIFICATE] == NULL && remote->settings[SETTING_KEY] == NULL) {
-        remote->settings[SETTING_CERTIFICATE] = config->client.tls.certificate;
-        remote->settings[SETTING_KEY] = config->client.tls.private_key;
-    }
-    size_t used = 0;
-    for (unsigned i = 0; i < config->cluster.members_count; i++) {
-        const struct sr_config_member *member = &config->cluster.members[i];
-        for (unsigned j = 0; member != rebuild->self && j < member->client_urls_count; j++) {
-            if (used < sizeof(rebuild->endpoints)) {
-                used +=
-                    (size_t)snprintf(rebuild->endpoints + used, sizeof(rebuild->endpoints) - used,
-                                     "%s%s", used == 0 ? "" : ",", member->client_urls[j]);
-            }
-        }
-    }
-    if (getenv("STRONGROOM_ENDPOINTS") == NULL && remote->settings[SETTING_ENDPOINTS] == NULL &&
-        used > 0) {
-        remote->settings[SETTING_ENDPOINTS] = rebuild->endpoints;
-    }
-}
 
 /* EXIT_DONE to go on; -1 when help was printed. */
 static int parse_options(int argc, char **argv, struct rebuild *rebuild)
@@ -303,10 +293,10 @@ int command_rebuild(int argc, char **argv)
                               rebuild.err.text);
     }
     rebuild.self = sr_config_self(rebuild.config);
-    if (rebuild.remote.profile == NULL || *rebuild.remote.profile == 0) {
-        rebuild.remote.profile = ""; /* the current one may be of another cluster than this node */
-        take_from_config(&rebuild);
+    if (rebuild.remote.node_config == NULL) {
+        rebuild.remote.node_config = rebuild.config_path;
     }
+    rebuild.remote.is_node_lost = true;
     code = sr_remote_open(&rebuild.remote, "strongroom rebuild");
     if (code == EXIT_DONE && rebuild_node(&rebuild) != SR_OK) {
         code = sr_remote_fail(&rebuild.remote, &rebuild.err);

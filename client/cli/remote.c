@@ -10,6 +10,7 @@
 #include "base/secret.h"
 #include "client/cli/commands.h"
 #include "client/cli/input.h"
+#include "client/cli/node_settings.h"
 
 #define DEFAULT_ENDPOINT "https://127.0.0.1:2379"
 #define DEFAULT_TIMEOUT  "10"
@@ -38,6 +39,10 @@ int sr_remote_option(struct sr_remote *remote, int option, const char *value)
     }
     if (option == REMOTE_PROFILE) {
         remote->profile = value;
+        return EXIT_DONE;
+    }
+    if (option == REMOTE_NODE) {
+        remote->node_config = value;
         return EXIT_DONE;
     }
     if (setting < 0 || setting >= SETTING_COUNT) {
@@ -133,7 +138,8 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
     const char **settings = remote->settings;
     remote->command = command;
     sr_arena_init(&remote->arena, ANSWER_BYTES_MAX);
-    if (settings_complete(settings, remote->profile, &err) != SR_OK) {
+    if (node_settings_take(remote, &err) != SR_OK ||
+        settings_complete(settings, remote->profile, &err) != SR_OK) {
         return output_failure(command, EXIT_USAGE, SETTINGS_ADVICE, "%s", err.text);
     }
     if (settings[SETTING_ENDPOINTS] == NULL) {

@@ -19,7 +19,7 @@
 #define SR_ENDPOINTS_MAX 64
 
 /* What getopt_long returns for these options. A command's own are characters. */
-enum { REMOTE_PROFILE = 0x100, REMOTE_PASSWORD, REMOTE_SETTING /* + enum setting */ };
+enum { REMOTE_PROFILE = 0x100, REMOTE_NODE, REMOTE_PASSWORD, REMOTE_SETTING /* + enum setting */ };
 /* For a command's table of options. */
 /* clang-format off */
 #define REMOTE_OPTIONS                                                                             \
@@ -32,12 +32,14 @@ enum { REMOTE_PROFILE = 0x100, REMOTE_PASSWORD, REMOTE_SETTING /* + enum setting
     {"timeout", required_argument, NULL, REMOTE_SETTING + SETTING_TIMEOUT},                        \
     {"password", required_argument, NULL, REMOTE_PASSWORD},                                        \
     {"profile", required_argument, NULL, REMOTE_PROFILE},                                          \
+    {"node-config", required_argument, NULL, REMOTE_NODE},                                         \
     OUTPUT_OPTIONS
 /* clang-format on */
 /* For its help. */
 #define REMOTE_HELP                                                                                \
     OUTPUT_HELP                                                                                    \
     "  --profile PROFILE    take the following from this profile (STRONGROOM_PROFILE)\n"           \
+    "  --node-config FILE   or from this configuration of a node\n"                                \
     "  --endpoints URL,...  nodes to ask (STRONGROOM_ENDPOINTS; default\n"                         \
     "                       https://127.0.0.1:2379)\n"                                             \
     "  --cacert FILE        the authority of the nodes' certificates (STRONGROOM_CACERT)\n"        \
@@ -51,8 +53,11 @@ enum { REMOTE_PROFILE = 0x100, REMOTE_PASSWORD, REMOTE_SETTING /* + enum setting
     "                       default 10)\n"
 
 struct sr_remote {
-    const char *command; /* for messages: "strongroom status" */
-    const char *profile; /* as settings_complete takes it */
+    const char *command;     /* for messages: "strongroom status" */
+    const char *profile;     /* as settings_complete takes it */
+    const char *node_config; /* a path, in place of the current profile; or NULL */
+    bool is_node_lost;       /* do not ask that node; guess the others if need be */
+    bool is_guessed;         /* then the caller must check which cluster answers */
     const char *settings[SETTING_COUNT];
     char *password; /* secret memory; NULL: nobody logs in */
     char *endpoints[SR_ENDPOINTS_MAX];

@@ -12,6 +12,7 @@ import disk
 import grpc
 import pytest
 from cluster import ROOT, Pki, free_port, wait_for
+from command import Command
 
 
 def test_status(shared):
@@ -261,3 +262,34 @@ def test_quickstart_avoids_the_ports_of_outgoing_connections(tmp_path):
                             capture_output=True, text=True, check=False)
     assert result.returncode != 0 and "outgoing connections" in result.stderr
     assert not (tmp_path / "q").exists()
+
+
+def test_a_node_that_has_joined_finds_its_cluster(cluster):
+    sr = Command(cluster)
+    bare = {f"STRONGROOM_{name}": None for name in ("ENDPOINTS", "CACERT", "CERT", "KEY")}
+    cluster.wait_caught_up()
+    node = cluster.new_node("n4", "a", cluster.dir / "token")
+    sr("member", "add", "n4", "--zone", "a", "--peer-address", node.peer_address, "--learner",
+       "--token-file", cluster.dir / "token", "--node-config", cluster.nodes[0].config_path, **bare)
+    node.start()
+    sr("member", "wait", "n4")
+    promoted = cluster.strongroom("member", "promote", "n4", "-o", "json")
+    assert json.loads(promoted.stdout)["done"] == "promoted"
+    assert "from 1 to 0" in json.loads(promoted.stderr)["warning"]
+    node.kill()
+    sr("put", "a", "b", "--node-config", node.config_path, **bare)
+    [shown] = sr.json("profile", "show", "--node-config", node.config_path, **bare)
+    assert sorted(shown["endpoints"].split(",")) == sorted(one.endpoint for one in cluster.nodes)
+    rebuild = ("rebuild", "--config", node.config_path, "--force")
+    sr(*rebuild, **bare)
+
+    # Without its directory, it tries its own client port at the hosts of its peers.
+    shutil.rmtree(node.data_dir)
+    assert "--endpoints" in sr.fails(1, *rebuild, **bare)
+    node.client_port = cluster.nodes[0].client_port
+    node.address = "127.0.0.2"
+    node.write_config()
+    sr(*rebuild, **bare)
+    node.join["peers"] = ["127.0.0.1:1"]
+    node.write_config()
+    assert "none of cluster.join.peers" in sr.fails(1, *rebuild, **bare)
