@@ -16,6 +16,8 @@ enum sr_certificate_kind {
     SR_CERTIFICATE_CLIENT, /* for a client */
 };
 
+#define CA_DAYS    3650
+#define LEAF_DAYS  825
 #define SR_SAN_MAX 32
 
 struct sr_certificate_request {

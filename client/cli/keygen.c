@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/secret.h"
 #include "client/cli/commands.h"
+#include "client/cli/keygen.h"
 #include "client/cli/newfile.h"
 #include "storage/keys/archive_key.h"
 
@@ -64,16 +65,21 @@ static int draw_kek(struct kek *kek, struct sr_err *err)
     return SR_OK;
 }
 
+int keygen_master(const char *path, struct sr_err *err)
+{
+    struct kek *kek = sr_secret_alloc(sizeof(*kek));
+    int status = draw_kek(kek, err);
+    if (status == SR_OK) {
+        status = sr_newfile_write(path, 0400, kek->text, sizeof(kek->text), err);
+    }
+    sr_secret_free(kek, sizeof(*kek));
+    return status;
+}
+
 static int write_kek(const char *path)
 {
     struct sr_err err = {0};
-    struct kek *kek = sr_secret_alloc(sizeof(*kek));
-    int status = draw_kek(kek, &err);
-    if (status == SR_OK) {
-        status = sr_newfile_write(path, 0400, kek->text, sizeof(kek->text), &err);
-    }
-    sr_secret_free(kek, sizeof(*kek));
-    if (status != SR_OK) {
+    if (keygen_master(path, &err) != SR_OK) {
         fprintf(stderr, "strongroom keygen: %s\n", err.text);
         return EXIT_FAILED;
     }
@@ -142,6 +148,22 @@ static int write_texts(const char *path, struct recovery_texts *texts, struct sr
     if (status != SR_OK) {
         (void)unlink(path);
     }
+    return status;
+}
+
+int keygen_recovery(const char *private_path, const char *public_path, struct sr_err *err)
+{
+    struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
+    int status = make_texts(texts, err);
+    if (status == SR_OK) {
+        status = sr_newfile_write(private_path, 0400, texts->private_half,
+                                  strlen(texts->private_half), err);
+    }
+    if (status == SR_OK) {
+        status = sr_newfile_write(public_path, 0444, texts->public_half, strlen(texts->public_half),
+                                  err);
+    }
+    sr_secret_free(texts, sizeof(*texts));
     return status;
 }
 

@@ -11,15 +11,14 @@
 #include "client/cli/certificate.h"
 #include "client/cli/commands.h"
 #include "client/cli/options.h"
+#include "client/cli/output.h"
 
 #define PATH_BYTES_MAX 4096
-#define CA_DAYS        3650
-#define LEAF_DAYS      825
 #define DAYS_MAX       36500
 
 static void print_help(void)
 {
-    puts(
+    fputs(
         "usage: strongroom pki ca     --dir DIR [--days N]\n"
         "       strongroom pki node   --dir DIR NAME [--dns NAME]... [--ip ADDRESS]... [--days N]\n"
         "       strongroom pki client --dir DIR NAME [--days N]\n"
@@ -30,7 +29,9 @@ static void print_help(void)
         "  client   make DIR/NAME.crt and DIR/NAME.key for a caller that is known as NAME\n"
         "\n"
         "ECDSA P-256, valid for 3650 days (ca) or 825. Key files have mode 0600. Nothing that\n"
-        "exists is overwritten. Move ca.key off the machine once the certificates are made.");
+        "exists is overwritten. Move ca.key off the machine once the certificates are "
+        "made.\n\n" OUTPUT_HELP,
+        stdout);
 }
 
 /* Whether @text is 1 to @max characters of @alphabet, and does not begin with '-' or '.'. */
@@ -132,10 +133,13 @@ static int add_words(struct arguments *arguments, int argc, char **argv)
 
 static int parse_options(int argc, char **argv, struct arguments *arguments)
 {
-    static const struct option options[] = {
-        {"dir", required_argument, NULL, 'd'}, {"dns", required_argument, NULL, 'n'},
-        {"ip", required_argument, NULL, 'i'},  {"days", required_argument, NULL, 'y'},
-        {"help", no_argument, NULL, 'h'},      {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"dir", required_argument, NULL, 'd'},
+                                            {"dns", required_argument, NULL, 'n'},
+                                            {"ip", required_argument, NULL, 'i'},
+                                            {"days", required_argument, NULL, 'y'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            OUTPUT_OPTIONS,
+                                            {0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         int code = add_option(arguments, option, optarg);
@@ -187,6 +191,7 @@ int command_pki(int argc, char **argv)
         fprintf(stderr, "strongroom pki: %s\n", err.text);
         return EXIT_FAILED;
     }
-    printf("%s\n%s\n", paths[0], paths[1]);
+    output_result(json_pack("{ssss}", "certificate", paths[0], "key", paths[1]), "%s\n%s\n",
+                  paths[0], paths[1]);
     return EXIT_DONE;
 }
