@@ -21,6 +21,7 @@
 #include "node/datadir/suspect.h"
 #include "node/net/descriptors.h"
 #include "node/node.h"
+#include "node/preflight.h"
 
 /* Exit codes tell a supervisor whether a restart can help. */
 enum {
@@ -136,7 +137,7 @@ static void print_help(void)
          "Runs one node of a Strongroom cluster until SIGTERM or SIGINT.\n"
          "\n"
          "  --config FILE   the node's configuration; deploy/strongroom.yaml documents it\n"
-         "  --check         read and check the configuration, then exit\n"
+         "  --check         check configuration, keys, certificates and ports, then exit\n"
          "  --version       print the version\n"
          "  --help          print this\n"
          "\n"
@@ -317,8 +318,10 @@ int main(int argc, char **argv)
         return EXIT_CONFIG;
     }
     if (arguments.check) {
-        printf("%s: ok\n", arguments.config);
-        code = EXIT_STOPPED;
+        code = sr_preflight(config) == 0 ? EXIT_STOPPED : EXIT_CONFIG;
+        if (code == EXIT_STOPPED) {
+            printf("%s: ok\n", arguments.config);
+        }
     } else {
         sr_log_init(config->log.level, config->log.format, config->name);
         sr_log_start();

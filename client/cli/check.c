@@ -5,6 +5,7 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "client/cli/commands.h"
 #include "client/cli/options.h"
@@ -17,6 +18,9 @@
 static void print_help(void)
 {
     puts("usage: strongroom check --config FILE\n"
+         "       strongroom check disk DIR\n"
+         "\n"
+         "  disk  only measure how fast the disk of DIR syncs\n"
          "\n"
          "Reads and authenticates all data of a stopped node: log, database, index and every\n"
          "record. If something is damaged, says what, and exits with 1. Changes nothing, except\n"
@@ -64,9 +68,11 @@ static int parse_options(int argc, char **argv, const char **ret_path)
         }
         *ret_path = optarg;
     }
+    if (*ret_path == NULL && argc - optind == 2 && strcmp(argv[optind], "disk") == 0) {
+        return EXIT_DONE;
+    }
     if (optind < argc || *ret_path == NULL) {
-        fprintf(stderr,
-                "strongroom check: needs --config FILE, and nothing else; --help has more\n");
+        fprintf(stderr, "strongroom check: needs --config FILE, or disk DIR; --help has more\n");
         return EXIT_USAGE;
     }
     return EXIT_DONE;
@@ -78,6 +84,9 @@ int command_check(int argc, char **argv)
     int code = parse_options(argc, argv, &path);
     if (code != EXIT_DONE) {
         return code;
+    }
+    if (path == NULL) {
+        return check_disk(argv[argc - 1]);
     }
     struct sr_config *config = NULL;
     struct sr_err err = {0};

@@ -70,4 +70,7 @@ int command_verify(int argc, char **argv);
 int command_import(int argc, char **argv);
 int command_user(int argc, char **argv);
 
+/* Measure the disk of @dir, and print the result. Returns the exit code. */
+int check_disk(const char *dir);
+
 #endif

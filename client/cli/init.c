@@ -4,6 +4,7 @@
  */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -215,6 +216,35 @@ static void print_commands(const struct plan *plan)
                   "# Run these commands. Keep %s/operator safe, and off the nodes.\n", out);
 }
 
+static bool ask(const char *question, char line[LINE_MAX])
+{
+    fprintf(stderr, "%s: ", question);
+    if (fgets(line, LINE_MAX, stdin) == NULL) {
+        return false;
+    }
+    line[strcspn(line, "\n")] = 0;
+    return *line != 0;
+}
+
+static void ask_missing(struct plan *plan)
+{
+    static char name[LINE_MAX];
+    char line[LINE_MAX];
+    while (!is_label(plan->name) && ask("Name of the cluster (a-z, 0-9, -)", name)) {
+        plan->name = name;
+    }
+    bool complete = plan->count >= 3;
+    while (!complete && ask("Machine as NAME,ZONE,HOST (empty: no more)", line)) {
+        const char *fault = add_node(plan, line);
+        if (fault != NULL) {
+            fprintf(stderr, "%s\n", fault);
+        }
+    }
+    if (plan->out == NULL) {
+        plan->out = plan->name;
+    }
+}
+
 int command_init(int argc, char **argv)
 {
     static const struct option options[] = {{"name", required_argument, NULL, 'c'},
@@ -238,6 +268,9 @@ int command_init(int argc, char **argv)
         } else {
             return EXIT_USAGE;
         }
+    }
+    if (isatty(STDIN_FILENO)) {
+        ask_missing(&plan);
     }
     if (!is_label(plan.name)) {
         return output_failure(COMMAND, EXIT_USAGE, NULL,
