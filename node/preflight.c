@@ -21,7 +21,7 @@
 
 static int report(const char *field, const char *text)
 {
-    fprintf(stderr, "strongroomd: %s: %s\n", field, text);
+    sr_log(SR_LOG_WARN, "check", field, "reason=\"%s\"", text);
     return 1;
 }
 
@@ -142,7 +142,7 @@ int sr_preflight(struct sr_config *config)
         found += check_port("admin.listen", config->admin.listen);
     }
     if (adjtimex(&(struct timex){0}) == TIME_ERROR) {
-        report("warning", "the clock is not synchronised: run an NTP client");
+        report("clock", "the clock is not synchronised: run an NTP client");
     }
     return found;
 }

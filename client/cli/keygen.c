@@ -20,6 +20,8 @@
 #include "client/cli/commands.h"
 #include "client/cli/keygen.h"
 #include "client/cli/newfile.h"
+#include "client/cli/options.h"
+#include "client/cli/output.h"
 #include "storage/keys/archive_key.h"
 
 #define KEK_BYTES 32
@@ -31,18 +33,19 @@ struct kek {
 
 static void print_help(void)
 {
-    puts("usage: strongroom keygen [--out FILE]\n"
-         "       strongroom keygen --recovery [--out FILE]\n"
-         "\n"
-         "Writes a new random master key, 64 hexadecimal digits, to FILE (default: kek) with\n"
-         "mode 0400. An existing file is never overwritten. Keep a copy off the machine: without\n"
-         "its master key a node's data cannot be read.\n"
-         "\n"
-         "  --recovery   make a recovery key instead: the public half goes to FILE (default:\n"
-         "               recovery.pub), for offsite.recovery_keys of every node. The private\n"
-         "               half is printed to standard output, once, and stored nowhere. Whoever\n"
-         "               has it can read every archive that is sealed for it, without any node.\n"
-         "               When the cluster is lost, nobody can read them without it.");
+    fputs("usage: strongroom keygen [--out FILE]\n"
+          "       strongroom keygen --recovery [--out FILE]\n"
+          "\n"
+          "Writes a new random master key, 64 hexadecimal digits, to FILE (default: kek) with\n"
+          "mode 0400. An existing file is never overwritten. Keep a copy off the machine: without\n"
+          "its master key a node's data cannot be read.\n"
+          "\n"
+          "  --recovery   make a recovery key instead: the public half goes to FILE (default:\n"
+          "               recovery.pub), for offsite.recovery_keys of every node. The private\n"
+          "               half is printed to standard output, once, and stored nowhere. Whoever\n"
+          "               has it can read every archive that is sealed for it, without any node.\n"
+          "               When the cluster is lost, nobody can read them without it.\n" OUTPUT_HELP,
+          stdout);
 }
 
 static int draw_kek(struct kek *kek, struct sr_err *err)
@@ -83,7 +86,7 @@ static int write_kek(const char *path)
         fprintf(stderr, "strongroom keygen: %s\n", err.text);
         return EXIT_FAILED;
     }
-    printf("%s: new master key\n", path);
+    output_result(json_pack("{ss}", "file", path), "%s: new master key\n", path);
     return EXIT_DONE;
 }
 
@@ -108,6 +111,14 @@ static int print_private(const char *text, struct sr_err *err)
         written += n > 0 ? (size_t)n : 0;
     }
     return SR_OK;
+}
+
+static int print_private_json(char *line, struct sr_err *err)
+{
+    line[strcspn(line, "\n")] = 0;
+    bool ok =
+        print_private("{\"private_key\":\"", err) == SR_OK && print_private(line, err) == SR_OK;
+    return ok ? print_private("\"}\n", err) : SR_IO;
 }
 
 /* Append a newline to @text, which has room for it. */
@@ -144,7 +155,8 @@ static int write_texts(const char *path, struct recovery_texts *texts, struct sr
     if (status != SR_OK) {
         return status;
     }
-    status = print_private(texts->private_half, err);
+    status = output_is_json() ? print_private_json(texts->private_half, err)
+                              : print_private(texts->private_half, err);
     if (status != SR_OK) {
         (void)unlink(path);
     }
@@ -187,16 +199,17 @@ static int write_recovery(const char *path)
 
 int command_keygen(int argc, char **argv)
 {
-    static const struct option options[] = {{"out", required_argument, NULL, 'o'},
+    static const struct option options[] = {{"out", required_argument, NULL, 'f'},
+                                            OUTPUT_OPTIONS,
                                             {"recovery", no_argument, NULL, 'r'},
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     const char *path = NULL;
     bool recovery = false;
     int option = 0;
-    while ((option = getopt_long(argc, argv, "o:h", options, NULL)) != -1) {
+    while ((option = options_read(argc, argv, "o:h", options)) != -1) {
         switch (option) {
-        case 'o':
+        case 'f':
             path = optarg;
             break;
         case 'r':
