@@ -199,16 +199,27 @@ static int write_recovery(const char *path)
 
 int command_keygen(int argc, char **argv)
 {
-    static const struct option options[] = {{"out", required_argument, NULL, 'f'},
-                                            OUTPUT_OPTIONS,
-                                            {"recovery", no_argument, NULL, 'r'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"out", required_argument, NULL, 'f'}, {"output", required_argument, NULL, 't'},
+        {"json", no_argument, NULL, 'j'},      {"recovery", no_argument, NULL, 'r'},
+        {"help", no_argument, NULL, 'h'},      {NULL, 0, NULL, 0}};
     const char *path = NULL;
     bool recovery = false;
     int option = 0;
     while ((option = options_read(argc, argv, "o:h", options)) != -1) {
         switch (option) {
+        case 'o': /* short for --output and for --out */
+            if (!options_has_word("text json", optarg) || !output_choose(optarg)) {
+                path = optarg;
+            }
+            break;
+        case 't':
+        case 'j':
+            if (!output_choose(option == 't' ? optarg : "json")) {
+                return output_failure("strongroom keygen", EXIT_USAGE, "say text or json",
+                                      "--output: %s: no such format", optarg);
+            }
+            break;
         case 'f':
             path = optarg;
             break;
