@@ -181,6 +181,14 @@ static int verify_own(SSL_CTX *ctx)
     return verdict;
 }
 
+const char *sr_tls_chain_fault(struct sr_tls *tls)
+{
+    pthread_mutex_lock(&tls->mutex);
+    int verdict = verify_own(tls->ctx);
+    pthread_mutex_unlock(&tls->mutex);
+    return verdict == X509_V_OK ? NULL : X509_verify_cert_error_string(verdict);
+}
+
 int sr_tls_renew(struct sr_tls *tls, struct sr_err *err)
 {
     SSL_CTX *ctx = NULL;

@@ -32,6 +32,8 @@ int sr_tls_client_new(const struct sr_tls_files *files, const char *alpn, struct
  * error nothing has changed. Errors as above, and SR_REFUSED: the new certificate has ended or is
  * not of the CA, while the one in use is good. */
 int sr_tls_renew(struct sr_tls *tls, struct sr_err *err);
+/* Why the CA of @tls refuses its own certificate, as a static text; or NULL. Any thread. */
+const char *sr_tls_chain_fault(struct sr_tls *tls);
 void sr_tls_free(struct sr_tls *tls); /* NULL is fine; streams have references of their own */
 
 #endif
