@@ -1,7 +1,8 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
     auth.c certificate.c check.c completion.c dev.c dev_node.c drill.c export.c help.c import.c import_records.c
-    check_disk.c init.c input.c invocation.c job.c keygen.c keys.c lease.c leave.c live_etcd.c loader.c lock.c manual.c
+    check_disk.c init.c init_files.c
+    input.c invocation.c job.c keygen.c keys.c lease.c leave.c live_etcd.c loader.c lock.c manual.c
     member.c members.c newfile.c options.c output.c pki.c profile.c progress.c rebuild.c records.c
     recover.c remote.c remote_call.c restore.c restore_options.c restore_print.c role.c settings.c
     snapshot.c snapshot_print.c source.c status.c strongroom.c text.c txn.c user.c verify.c wait.c

@@ -3,68 +3,34 @@
  * strongroom init writes the configuration, keys and certificates of a new cluster.
  */
 #include <arpa/inet.h>
-#include <errno.h>
 #include <limits.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "client/cli/certificate.h"
 #include "client/cli/commands.h"
-#include "client/cli/keygen.h"
-#include "client/cli/newfile.h"
+#include "client/cli/init_files.h"
 #include "client/cli/options.h"
 #include "client/cli/output.h"
+#include "proto/member.h"
 
-#define COMMAND   "strongroom init"
-#define ETC       "/etc/strongroom/"
-#define LABEL     "abcdefghijklmnopqrstuvwxyz0123456789-"
-#define NODES_MAX 5
-
-struct machine {
-    char name[64], zone[64], host[254];
-};
-struct plan {
-    const char *name, *out;
-    struct machine nodes[NODES_MAX];
-    size_t count;
-};
-struct path {
-    char text[128];
-};
-
-static const char installer[] =
-    "#!/bin/sh\n"
-    "# usage: sh install.sh NODE, as root, beside the package and the directory NODE\n"
-    "set -eu\n"
-    "test -f \"$1/master.key\" || { echo \"$1/master.key is missing\" >&2; exit 1; }\n"
-    "test ! -e " ETC "master.key || { echo 'this machine has a master key' >&2; exit 1; }\n"
-    "apt-get update\n"
-    "apt-get install -y ./strongroom_*.deb\n"
-    "chown -R root:strongroom \"$1\"\n"
-    "chmod -R u=rwX,g=rX,o= \"$1\"\n"
-    "cp -a --backup=numbered \"$1/.\" " ETC "\n"
-    "sync -f " ETC "\n"
-    "rm -r \"$1\"\n"
-    "systemctl enable --now --no-block strongroom\n";
+#define COMMAND "strongroom init"
+#define LABEL   "abcdefghijklmnopqrstuvwxyz0123456789-"
 
 static void print_help(void)
 {
-    fputs("usage: strongroom init --name NAME --node NAME,ZONE,HOST... --out DIR\n\n"
+    fputs("usage: strongroom init --name NAME --node NAME,ZONE,HOST... --out DIR [OPTION]...\n\n"
           "Writes DIR/NODE, the content of /etc/strongroom, for each machine of a new cluster.\n"
           "DIR/operator stays with you. Prints the commands that start the cluster.\n\n"
           "  --name NAME          the name of the cluster\n"
           "  --node NAME,ZONE,HOST\n"
-          "                       3 to 5 machines; HOST is a DNS name or an IPv4 address\n"
+          "                       3 to 5 machines; HOST is a DNS name or an IP address\n"
+          "  --ipv6               listen on IPv6, though no HOST is such an address\n"
+          "  --backup URL         back up to s3://BUCKET/PREFIX or file:///DIRECTORY\n"
+          "  --region NAME        the region of that target\n"
+          "  --endpoint URL       its server, if that is not AWS\n"
+          "  --credentials FILE   as ~/.aws/credentials; each node gets the default profile\n"
           "  --out DIR            a directory that does not exist yet\n" OUTPUT_HELP,
           stdout);
-}
-
-static bool is_label(const char *text)
-{
-    size_t size = strlen(text);
-    return size >= 1 && size <= 63 && strspn(text, LABEL) == size && *text != '-';
 }
 
 /* Returns what is wrong with @text, or NULL. */
@@ -72,11 +38,17 @@ static const char *add_node(struct plan *plan, const char *text)
 {
     struct machine node;
     char rest = 0;
-    if (sscanf(text, "%63[^,],%63[^,],%253[." LABEL "]%c", node.name, node.zone, node.host,
+    if (sscanf(text, "%63[^,],%63[^,],%253[.:" LABEL "]%c", node.name, node.zone, node.host,
                &rest) != 3 ||
-        !is_label(node.name) || !is_label(node.zone)) {
+        !sr_is_name(node.name) || !sr_is_name(node.zone)) {
         return "not NAME,ZONE,HOST of a-z, 0-9 and '-'";
     }
+    bool ipv6 = strchr(node.host, ':') != NULL;
+    struct in6_addr address;
+    if (ipv6 && inet_pton(AF_INET6, node.host, &address) != 1) {
+        return "HOST is no IPv6 address, and takes no port";
+    }
+    snprintf(node.url_host, sizeof(node.url_host), ipv6 ? "[%s]" : "%s", node.host);
     if (strcmp(node.name, "operator") == 0 || strcmp(node.name, "root") == 0) {
         return "this name is reserved";
     }
@@ -90,108 +62,26 @@ static const char *add_node(struct plan *plan, const char *text)
         return "more than five nodes";
     }
     plan->nodes[plan->count++] = node;
+    plan->ipv6 |= ipv6;
     return NULL;
 }
 
-static struct path join(const char *stem, const char *rest)
+static void warn_of_risks(const struct plan *plan)
 {
-    struct path path;
-    snprintf(path.text, sizeof(path.text), "%.80s%.40s", stem, rest);
-    return path;
-}
-
-/* For a system call on @path that has returned @result. */
-static bool succeeded(int result, const char *path, struct sr_err *err)
-{
-    return result == 0 || sr_err_errno(err, SR_IO, errno, "%s", path) == SR_OK;
-}
-
-/* Make @stem.crt and @stem.key. @ca is the stem of the signer, or "". @host is for nodes. */
-static bool certify(const char *stem, const char *name, const char *ca, const char *host,
-                    struct sr_err *err)
-{
-    struct path certificate = join(ca, ".crt");
-    struct path key = join(ca, ".key");
-    struct sr_certificate_request request = {.kind =
-                                                 *ca ? SR_CERTIFICATE_CLIENT : SR_CERTIFICATE_CA,
-                                             .common_name = name,
-                                             .days = *ca ? LEAF_DAYS : CA_DAYS,
-                                             .ca_certificate = certificate.text,
-                                             .ca_key = key.text};
-    if (host != NULL) {
-        struct in_addr address;
-        request.kind = SR_CERTIFICATE_NODE;
-        request.dns_names[request.dns_count++] = name;
-        if (inet_pton(AF_INET, host, &address) == 1) {
-            request.addresses[request.address_count++] = host;
-        } else {
-            request.dns_names[request.dns_count++] = host;
+    for (size_t i = 0; i < plan->count; i++) {
+        size_t left = 0;
+        for (size_t k = 0; k < plan->count; k++) {
+            left += strcmp(plan->nodes[i].zone, plan->nodes[k].zone) != 0;
+        }
+        if (left <= plan->count / 2) {
+            fprintf(stderr, "warning: the cluster stops if zone %s is lost: use more zones\n",
+                    plan->nodes[i].zone);
+            break;
         }
     }
-    return sr_certificate_make(&request, join(stem, ".crt").text, join(stem, ".key").text, err) ==
-           SR_OK;
-}
-
-static bool write_configuration(const struct plan *plan, const char *name, struct sr_err *err)
-{
-    char text[8192]; /* twice what the longest names take */
-    FILE *out = fmemopen(text, sizeof(text), "w");
-    if (out == NULL) {
-        return succeeded(-1, name, err);
+    if (plan->backup == NULL) {
+        fputs("warning: without --backup, nothing is backed up\n", stderr);
     }
-    fprintf(out,
-            "name: \"%s\"\ndata_dir: /var/lib/strongroom\nkek_file: " ETC "master.key\n"
-            "cluster:\n  name: \"%s\"\n  administrators: [root]\n  members:\n",
-            name, plan->name);
-    for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
-        fprintf(out,
-                "    - name: \"%s\"\n      zone: \"%s\"\n      peer_address: %s:2380\n"
-                "      client_urls:\n        - https://%s:2379\n",
-                node->name, node->zone, node->host, node->host);
-    }
-    static const char *const ports[] = {"client", "peer", "admin"};
-    for (int i = 0; i < 3; i++) {
-        fprintf(out,
-                "%s:\n  listen: 0.0.0.0:%d\n  tls:\n    certificate: " ETC "tls/node.crt\n"
-                "    private_key: " ETC "tls/node.key\n    ca: " ETC "tls/%s.crt\n",
-                ports[i], 2379 + i, i == 2 ? "monitoring-ca" : "ca");
-    }
-    return succeeded(fclose(out), name, err) &&
-           sr_newfile_write(join(name, "/strongroom.yaml").text, 0644, text, strlen(text), err) ==
-               SR_OK;
-}
-
-static bool write_node(const struct plan *plan, const struct machine *node, struct sr_err *err)
-{
-    const char *name = node->name;
-    return succeeded(mkdir(name, 0700), name, err) &&
-           succeeded(mkdir(join(name, "/tls").text, 0700), name, err) &&
-           succeeded(link("operator/ca.crt", join(name, "/tls/ca.crt").text), name, err) &&
-           succeeded(link("operator/monitoring/ca.crt", join(name, "/tls/monitoring-ca.crt").text),
-                     name, err) &&
-           succeeded(link("operator/recovery.pub", join(name, "/recovery.pub").text), name, err) &&
-           certify(join(name, "/tls/node").text, name, "operator/ca", node->host, err) &&
-           keygen_master(join(name, "/master.key").text, err) == SR_OK &&
-           write_configuration(plan, name, err);
-}
-
-static bool write_all(const struct plan *plan, struct sr_err *err)
-{
-    bool ok =
-        succeeded(mkdir(plan->out, 0700), plan->out, err) &&
-        succeeded(chdir(plan->out), plan->out, err) &&
-        succeeded(mkdir("operator", 0700), plan->out, err) &&
-        succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
-        certify("operator/ca", "Strongroom CA", "", NULL, err) &&
-        certify("operator/root", "root", "operator/ca", NULL, err) &&
-        certify("operator/monitoring/ca", "Strongroom monitoring CA", "", NULL, err) &&
-        certify("operator/monitoring/client", "monitoring", "operator/monitoring/ca", NULL, err) &&
-        keygen_recovery("operator/recovery.key", "operator/recovery.pub", err) == SR_OK &&
-        sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
-    for (size_t i = 0; ok && i < plan->count; i++) {
-        ok = write_node(plan, &plan->nodes[i], err);
-    }
-    return ok;
 }
 
 static void print_commands(const struct plan *plan)
@@ -201,14 +91,14 @@ static void print_commands(const struct plan *plan)
     for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
         json_array_append_new(
             lines, json_sprintf("scp -r strongroom_*.deb %s/install.sh %s/%s root@%s:", out, out,
-                                node->name, node->host));
+                                node->name, node->url_host));
         json_array_append_new(lines,
                               json_sprintf("ssh root@%s sh install.sh %s", node->host, node->name));
     }
     json_array_append_new(
         lines, json_sprintf("strongroom status --endpoints %s:2379 --cacert %s/operator/ca.crt "
                             "--cert %s/operator/root.crt --key %s/operator/root.key",
-                            plan->nodes[0].host, out, out, out));
+                            plan->nodes[0].url_host, out, out, out));
     for (size_t i = 0; !output_is_json() && i < json_array_size(lines); i++) {
         puts(json_string_value(json_array_get(lines, i)));
     }
@@ -230,7 +120,7 @@ static void ask_missing(struct plan *plan)
 {
     static char name[LINE_MAX];
     char line[LINE_MAX];
-    while (!is_label(plan->name) && ask("Name of the cluster (a-z, 0-9, -)", name)) {
+    while (!sr_is_name(plan->name) && ask("Name of the cluster (a-z, 0-9, -)", name)) {
         plan->name = name;
     }
     bool complete = plan->count >= 3;
@@ -245,23 +135,37 @@ static void ask_missing(struct plan *plan)
     }
 }
 
-int command_init(int argc, char **argv)
+static int parse_options(int argc, char **argv, struct plan *plan)
 {
     static const struct option options[] = {{"name", required_argument, NULL, 'c'},
                                             {"node", required_argument, NULL, 'n'},
                                             {"out", required_argument, NULL, 'd'},
+                                            {"ipv6", no_argument, NULL, '6'},
+                                            {"backup", required_argument, NULL, 'b'},
+                                            {"region", required_argument, NULL, 'r'},
+                                            {"endpoint", required_argument, NULL, 'e'},
+                                            {"credentials", required_argument, NULL, 'k'},
                                             {"help", no_argument, NULL, 'h'},
                                             OUTPUT_OPTIONS,
                                             {0}};
-    struct plan plan = {.name = ""};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         if (option == 'c') {
-            plan.name = optarg;
+            plan->name = optarg;
         } else if (option == 'd') {
-            plan.out = optarg;
+            plan->out = optarg;
+        } else if (option == '6') {
+            plan->ipv6 = true;
+        } else if (option == 'b') {
+            plan->backup = optarg;
+        } else if (option == 'r') {
+            plan->region = optarg;
+        } else if (option == 'e') {
+            plan->endpoint = optarg;
+        } else if (option == 'k') {
+            plan->credentials = optarg;
         } else if (option == 'n') {
-            const char *fault = add_node(&plan, optarg);
+            const char *fault = add_node(plan, optarg);
             if (fault != NULL) {
                 return output_failure(COMMAND, EXIT_USAGE, NULL, "--node %s: %s", optarg, fault);
             }
@@ -269,10 +173,23 @@ int command_init(int argc, char **argv)
             return EXIT_USAGE;
         }
     }
+    if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL,
+                              "--region, --endpoint and --credentials need --backup");
+    }
+    return EXIT_DONE;
+}
+
+int command_init(int argc, char **argv)
+{
+    struct plan plan = {.name = ""};
+    if (parse_options(argc, argv, &plan) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
     if (isatty(STDIN_FILENO)) {
         ask_missing(&plan);
     }
-    if (!is_label(plan.name)) {
+    if (!sr_is_name(plan.name)) {
         return output_failure(COMMAND, EXIT_USAGE, NULL,
                               "--name takes 1 to 63 of a-z, 0-9 and '-'");
     }
@@ -281,10 +198,11 @@ int command_init(int argc, char **argv)
                               "give --out, 3 to 5 of --node, and no other words");
     }
     struct sr_err err = {0};
-    if (!write_all(&plan, &err)) {
-        return output_failure(COMMAND, EXIT_FAILED,
-                              "give --out a new directory in a writable place", "%s", err.text);
+    if (!init_write(&plan, &err)) {
+        return output_failure(COMMAND, EXIT_FAILED, "correct that, and give --out a new directory",
+                              "%s", err.text);
     }
+    warn_of_risks(&plan);
     print_commands(&plan);
     return EXIT_DONE;
 }
