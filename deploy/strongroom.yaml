@@ -60,10 +60,10 @@ cluster:
   zones_min: 1
   # How often the leader has all members compare their state, 1000 to 86400000.
   replica_check_ms: 60000
-  # The highest feature level that this node acts at, 1 to 3. Lower it only to stay compatible while
+  # The highest feature level that this node acts at, 1 to 6. Lower it only to stay compatible while
   # a cluster is being upgraded: at level 1 members cannot be changed, and below 3 nothing is shipped
-  # off-site. Left out: all it knows.
-  # feature_level: 3
+  # off-site. Left out: all it knows. docs/operations/upgrade-notes.md lists the levels.
+  # feature_level: 6
 
 # The port for clients: gRPC over HTTP/2 over TLS 1.3. A certificate of the CA is required of them;
 # its common name is who they are.

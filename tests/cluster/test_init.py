@@ -1,15 +1,79 @@
 # SPDX-License-Identifier: Apache-2.0
 """What comes before a start: init, check disk and --check."""
 
+import glob
 import json
 import os
+import pathlib
+import re
+import socket
 import subprocess
 
-from cluster import STRONGROOM
+import pytest
+
+from cluster import STRONGROOM, STRONGROOMD, Pki, free_port
+
+INIT = ["init", "--name=r", "--out=r", "--node=a,a,a", "--node=b,b,b"]
+
+
+@pytest.fixture(autouse=True)
+def in_tmp_path(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
 
 
 def run(*words):
     return subprocess.run([STRONGROOM, *words], input="", capture_output=True, text=True)
+
+
+def findings(node, *prefix):
+    result = subprocess.run([*prefix, STRONGROOMD, "--config", node.config_path, "--check"],
+                            capture_output=True, text=True)
+    assert (result.returncode, result.stdout) == (2, ""), result.stderr
+    return result.stderr
+
+
+def test_init_prints_the_documented_commands():
+    page = (pathlib.Path(__file__).parents[2] / "docs/operations/install.md").read_text()
+    words, rest = re.search(r"^strongroom (init .*?)\n(.*?)```", page, re.M | re.S).groups()
+    assert json.loads(run(*words.split(), "--json").stdout)["commands"] == rest.splitlines()
+
+
+def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("no IPv6")
+    keys = "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n"
+    (tmp_path / "aws").write_text(keys + keys.replace("default", "other"))
+    os.chmod("aws", 0o600)
+    made = run(*INIT, "--node=c,c,::1", "--backup=s3://bucket/r", "--region=eu-west-3",
+               "--endpoint=https://s3.example", "--credentials=aws")
+    assert (made.returncode, made.stderr) == (0, "") and "root@[::1]:" in made.stdout
+    etc = tmp_path / "r/c"
+    assert (etc / "backup.credentials").read_text() == keys
+    text = (etc / "strongroom.yaml").read_text()
+    assert all(part in text for part in ("[::]:2380", "[::1]:2380", "eu-west-3", "s3.example"))
+    text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib", str(tmp_path))
+    (etc / "here").write_text(re.sub(r":23\d\d", lambda _: f":{free_port()}", text))
+    subprocess.run([STRONGROOMD, "--config", etc / "here", "--check"], check=True)
+
+
+def test_init_warns():
+    made = run(*INIT, "--node=c,b,c")
+    assert made.returncode == 0 and "zone b is lost" in made.stderr and "--backup" in made.stderr
+
+
+@pytest.mark.parametrize("word, reason", [
+    ("--backup=ftp://x", "must be s3://"), ("--backup=s3://bucket --credentials=none", "file none"),
+    ("--region=x", "need --backup"), ("--node=d,d,d:1", "no port"), ("--name=r-", "--name")])
+def test_a_failed_init_leaves_nothing(word, reason):
+    made = run(*INIT, "--node=c,c,c", *word.split())
+    assert made.returncode in (1, 2) and reason in made.stderr and not os.listdir()
+
+
+def test_keygen_o_names_a_file_or_a_format():
+    assert json.loads(run("keygen", "-o", "json", "-o", "a").stdout) == {"file": "a"}
+    assert run("keygen", "--output", "b").returncode == 2 and os.listdir() == ["a"]
 
 
 def test_init_never_overwrites(tmp_path):
@@ -37,3 +101,45 @@ def test_check_tells_all_findings(one_node):
     node.config_path.write_text(node.config_path.read_text().replace("ca.crt", "no.crt"))
     result = node.run_once("--check")
     assert result.returncode == 2 and "kek_file" in result.stderr and "no.crt" in result.stderr
+
+
+@pytest.mark.parametrize("shift", ["-9d", "+900d"])
+def test_check_of_dates(one_node, shift):
+    libraries = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
+    if not libraries or re.search(b"__[at]san_init", pathlib.Path(STRONGROOMD).read_bytes()):
+        pytest.skip("needs libfaketime, and a build without sanitizers")
+    assert "not valid now" in findings(one_node.nodes[0], "env", f"LD_PRELOAD={libraries[0]}",
+                                       f"FAKETIME={shift}")
+
+
+def test_check_of_name_and_chain(one_node):
+    other = Pki("other")
+    other.node("n2")
+    for kind in ("crt", "key"):
+        os.replace(other.path(f"n2.{kind}"), one_node.pki.path(f"n1.{kind}"))
+    found = findings(one_node.nodes[0])
+    assert "does not name this node" in found and "the CA refuses" in found
+
+
+def test_check_of_a_stopped_node(one_node):
+    node = one_node.nodes[0]
+    one_node.start()
+    node.stop()
+    with socket.create_server(("127.0.0.1", node.peer_port)):
+        assert "peer.listen" in findings(node)
+    node.data_dir.chmod(0o500)
+    powerless = ["setpriv", "--bounding-set=-dac_override"] if os.getuid() == 0 else []
+    assert "cannot write" in findings(node, *powerless)
+    node.data_dir.chmod(0o700)
+    one_node.name = "other"
+    node.write_config()
+    assert "another cluster" in findings(node)
+
+
+def test_check_of_offsite_files(one_node):
+    node = one_node.nodes[0]
+    node.offsite = {"recovery_keys": ["/no/key"], "targets": [
+        {"name": "t", "url": "s3://bucket", "credentials_file": "/no/login", "ca_file": "/no/ca"}]}
+    node.write_config()
+    found = findings(node)
+    assert "/no/key" in found and "/no/login" in found and "/no/ca" in found
