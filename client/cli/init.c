@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom init writes the configuration, keys and certificates of a new cluster.
+ */
+#include <arpa/inet.h>
+#include <limits.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/commands.h"
+#include "client/cli/init_files.h"
+#include "client/cli/options.h"
+#include "client/cli/output.h"
+#include "proto/member.h"
+
+#define COMMAND "strongroom init"
+#define LABEL   "abcdefghijklmnopqrstuvwxyz0123456789-"
+
+static void print_help(void)
+{
+    fputs("usage: strongroom init --name NAME --node NAME,ZONE,HOST... --out DIR [OPTION]...\n\n"
+          "Writes DIR/NODE, the content of /etc/strongroom, for each machine of a new cluster.\n"
+          "DIR/operator stays with you. Prints the commands that start the cluster.\n\n"
+          "  --name NAME          the name of the cluster\n"
+          "  --node NAME,ZONE,HOST\n"
+          "                       3 to 5 machines; HOST is a DNS name or an IP address\n"
+          "  --ipv6               listen on IPv6, though no HOST is such an address\n"
+          "  --backup URL         back up to s3://BUCKET/PREFIX or file:///DIRECTORY\n"
+          "  --region NAME        the region of that target\n"
+          "  --endpoint URL       its server, if that is not AWS\n"
+          "  --credentials FILE   as ~/.aws/credentials; each node gets the default profile\n"
+          "  --out DIR            a directory that does not exist yet\n" OUTPUT_HELP,
+          stdout);
+}
+
+/* Returns what is wrong with @text, or NULL. */
+static const char *add_node(struct plan *plan, const char *text)
+{
+    struct machine node;
+    char rest = 0;
+    if (sscanf(text, "%63[^,],%63[^,],%253[.:" LABEL "]%c", node.name, node.zone, node.host,
+               &rest) != 3 ||
+        !sr_is_name(node.name) || !sr_is_name(node.zone)) {
+        return "not NAME,ZONE,HOST of a-z, 0-9 and '-'";
+    }
+    bool ipv6 = strchr(node.host, ':') != NULL;
+    struct in6_addr address;
+    if (ipv6 && inet_pton(AF_INET6, node.host, &address) != 1) {
+        return "HOST is no IPv6 address, and takes no port";
+    }
+    snprintf(node.url_host, sizeof(node.url_host), ipv6 ? "[%s]" : "%s", node.host);
+    if (strcmp(node.name, "operator") == 0 || strcmp(node.name, "root") == 0) {
+        return "this name is reserved";
+    }
+    for (size_t i = 0; i < plan->count; i++) {
+        if (strcmp(node.name, plan->nodes[i].name) == 0 ||
+            strcmp(node.host, plan->nodes[i].host) == 0) {
+            return "another node has this name or host";
+        }
+    }
+    if (plan->count == NODES_MAX) {
+        return "more than five nodes";
+    }
+    plan->nodes[plan->count++] = node;
+    plan->ipv6 |= ipv6;
+    return NULL;
+}
+
+static void warn_of_risks(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++) {
+        size_t left = 0;
+        for (size_t k = 0; k < plan->count; k++) {
+            left += strcmp(plan->nodes[i].zone, plan->nodes[k].zone) != 0;
+        }
+        if (left <= plan->count / 2) {
+            fprintf(stderr, "warning: the cluster stops if zone %s is lost: use more zones\n",
+                    plan->nodes[i].zone);
+            break;
+        }
+    }
+    if (plan->backup == NULL) {
+        fputs("warning: without --backup, nothing is backed up\n", stderr);
+    }
+}
+
+static void print_commands(const struct plan *plan)
+{
+    const char *out = plan->out;
+    json_t *lines = json_array();
+    for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
+        json_array_append_new(
+            lines, json_sprintf("scp -r strongroom_*.deb %s/install.sh %s/%s root@%s:", out, out,
+                                node->name, node->url_host));
+        json_array_append_new(lines,
+                              json_sprintf("ssh root@%s sh install.sh %s", node->host, node->name));
+    }
+    json_array_append_new(
+        lines, json_sprintf("strongroom status --endpoints %s:2379 --cacert %s/operator/ca.crt "
+                            "--cert %s/operator/root.crt --key %s/operator/root.key",
+                            plan->nodes[0].url_host, out, out, out));
+    for (size_t i = 0; !output_is_json() && i < json_array_size(lines); i++) {
+        puts(json_string_value(json_array_get(lines, i)));
+    }
+    output_result(json_pack("{ssso}", "directory", out, "commands", lines),
+                  "# Run these commands. Keep %s/operator safe, and off the nodes.\n", out);
+}
+
+static bool ask(const char *question, char line[LINE_MAX])
+{
+    fprintf(stderr, "%s: ", question);
+    if (fgets(line, LINE_MAX, stdin) == NULL) {
+        return false;
+    }
+    line[strcspn(line, "\n")] = 0;
+    return *line != 0;
+}
+
+static void ask_missing(struct plan *plan)
+{
+    static char name[LINE_MAX];
+    char line[LINE_MAX];
+    while (!sr_is_name(plan->name) && ask("Name of the cluster (a-z, 0-9, -)", name)) {
+        plan->name = name;
+    }
+    bool complete = plan->count >= 3;
+    while (!complete && ask("Machine as NAME,ZONE,HOST (empty: no more)", line)) {
+        const char *fault = add_node(plan, line);
+        if (fault != NULL) {
+            fprintf(stderr, "%s\n", fault);
+        }
+    }
+    if (plan->out == NULL) {
+        plan->out = plan->name;
+    }
+}
+
+static int parse_options(int argc, char **argv, struct plan *plan)
+{
+    static const struct option options[] = {{"name", required_argument, NULL, 'c'},
+                                            {"node", required_argument, NULL, 'n'},
+                                            {"out", required_argument, NULL, 'd'},
+                                            {"ipv6", no_argument, NULL, '6'},
+                                            {"backup", required_argument, NULL, 'b'},
+                                            {"region", required_argument, NULL, 'r'},
+                                            {"endpoint", required_argument, NULL, 'e'},
+                                            {"credentials", required_argument, NULL, 'k'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            OUTPUT_OPTIONS,
+                                            {0}};
+    int option = 0;
+    while ((option = options_next(argc, argv, options, print_help)) != -1) {
+        if (option == 'c') {
+            plan->name = optarg;
+        } else if (option == 'd') {
+            plan->out = optarg;
+        } else if (option == '6') {
+            plan->ipv6 = true;
+        } else if (option == 'b') {
+            plan->backup = optarg;
+        } else if (option == 'r') {
+            plan->region = optarg;
+        } else if (option == 'e') {
+            plan->endpoint = optarg;
+        } else if (option == 'k') {
+            plan->credentials = optarg;
+        } else if (option == 'n') {
+            const char *fault = add_node(plan, optarg);
+            if (fault != NULL) {
+                return output_failure(COMMAND, EXIT_USAGE, NULL, "--node %s: %s", optarg, fault);
+            }
+        } else {
+            return EXIT_USAGE;
+        }
+    }
+    if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL,
+                              "--region, --endpoint and --credentials need --backup");
+    }
+    return EXIT_DONE;
+}
+
+int command_init(int argc, char **argv)
+{
+    struct plan plan = {.name = ""};
+    if (parse_options(argc, argv, &plan) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    if (isatty(STDIN_FILENO)) {
+        ask_missing(&plan);
+    }
+    if (!sr_is_name(plan.name)) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL,
+                              "--name takes 1 to 63 of a-z, 0-9 and '-'");
+    }
+    if (plan.count < 3 || plan.out == NULL || optind < argc) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL,
+                              "give --out, 3 to 5 of --node, and no other words");
+    }
+    struct sr_err err = {0};
+    if (!init_write(&plan, &err)) {
+        return output_failure(COMMAND, EXIT_FAILED, "correct that, and give --out a new directory",
+                              "%s", err.text);
+    }
+    warn_of_risks(&plan);
+    print_commands(&plan);
+    return EXIT_DONE;
+}
