@@ -30,6 +30,14 @@ static void print_help(void)
          "  --config FILE  the node's configuration\n" OUTPUT_HELP "  -h, --help");
 }
 
+/* If only root can read the master key, root has opened the data, and may have made files. */
+static int give_back(const struct sr_config *config, struct sr_err *err)
+{
+    struct sr_place place;
+    int status = sr_place_find(config->data_dir, config->kek_file, "checking", &place, err);
+    return status == SR_OK && place.owner != 0 ? sr_place_give(&place, place.path, err) : status;
+}
+
 static int check_node(const struct sr_config *config, struct sr_err *err)
 {
     static struct sr_survivor node; /* large */
@@ -50,8 +58,10 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
                       (json_int_t)sr_store_revision(node.store), "bytes", (json_int_t)bytes),
             "records  %s read, all authentic\n", text_size(bytes, (char[TEXT_SIZE_CHARS]){0}));
     }
+    bool was_opened = node.keyring != NULL;
     sr_survivor_close(&node);
-    return status;
+    int given = was_opened ? give_back(config, status == SR_OK ? err : &(struct sr_err){0}) : SR_OK;
+    return status == SR_OK ? given : status;
 }
 
 static int parse_options(int argc, char **argv, const char **ret_path)

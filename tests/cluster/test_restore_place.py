@@ -124,6 +124,15 @@ def test_a_restore_by_root_is_for_the_services_own_user(shipped, mounts, path):
     assert everything(restored)[1] == before[1]
 
 
+def test_check_leaves_no_file_to_root_whose_master_key_it_is(one_node):
+    node = one_node.nodes[0]
+    one_node.start()
+    assert node.stop() == 0
+    subprocess.run(["chown", "-R", f"{SERVICE}:{SERVICE}", node.data_dir], check=True)
+    check(node)
+    assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
+
+
 def test_rebuild_fills_the_disk_that_a_link_leads_to(shipped, mounts, path):
     cluster = shipped.cluster
     write(cluster, 0, 20)
