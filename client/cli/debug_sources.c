@@ -76,7 +76,8 @@ static bool is_ours(const char *line)
 
 int debug_log(char *path, unsigned seconds, struct sr_buf *out, struct sr_err *err)
 {
-    static const char *const personal[] = {" user=\"", " actor=\"", "\"user\":\"", "\"actor\":\""};
+    static const char *const personal[] = {" user=\"",    " actor=\"",    " by=\"",
+                                           "\"user\":\"", "\"actor\":\"", "\"by\":\""};
     struct sr_buf all = {0};
     int status = debug_capture(print_log, path, seconds, &all, err);
     for (size_t i = 0; i < all.size; i++) { /* a power cut leaves zeros */

@@ -48,6 +48,10 @@ def start_with_secrets(cluster, log_format, has_tls):
     node.environment = {"AWS_SECRET_ACCESS_KEY": "planted"}
     node.log_path.write_text("planted by another program\n")
     cluster.start()
+    cluster.pki.client("planted")
+    cluster.caller = "planted"
+    cluster.etcdctl("defrag")
+    cluster.caller = "app"
     cluster.put("planted-key", "planted-value")
     wait_for(lambda: all(re.search(f'target(=|":"){name}.*reason', node.log()) for name in "ab"),
              "both targets to fail")
