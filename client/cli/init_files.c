@@ -103,9 +103,8 @@ static bool is_valid(const char *path, struct sr_err *err)
 
 static bool write_configuration(const struct plan *plan, const char *name, struct sr_err *err)
 {
-    char *text = NULL;
-    size_t size = 0;
-    FILE *out = open_memstream(&text, &size);
+    char text[16384];
+    FILE *out = fmemopen(text, sizeof(text), "w");
     if (out == NULL) {
         return succeeded(-1, name, err);
     }
@@ -136,10 +135,12 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
         print_field(out, "credentials_file", plan->credentials ? ETC "backup.credentials" : NULL);
     }
     struct path path = join(name, "/strongroom.yaml");
-    bool ok = succeeded(fclose(out), name, err) &&
-              sr_newfile_write(path.text, 0644, text, size, err) == SR_OK;
-    free(text);
-    return ok && is_valid(path.text, err);
+    bool fits = !ferror(out);
+    if (fclose(out) != 0 || !fits) {
+        return sr_err_set(err, SR_LIMIT, "--backup, --region or --endpoint is too long") == SR_OK;
+    }
+    return sr_newfile_write(path.text, 0644, text, strlen(text), err) == SR_OK &&
+           is_valid(path.text, err);
 }
 
 /* Copy only the default profile: the others are not the nodes' business. */

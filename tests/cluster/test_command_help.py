@@ -51,7 +51,7 @@ def test_a_man_page_has_all_of_the_help(prefix):
 def test_each_option_is_completed():
     assert candidates("") == set(commands())
     for name in commands():
-        listed = set(re.findall(r"^  (?:-\w, )?(--[a-z-]+)", output(STRONGROOM, "help", name), re.M))
+        listed = set(re.findall(r"^  (?:-\w, )?(--[a-z0-9-]+)", output(STRONGROOM, "help", name), re.M))
         assert listed <= candidates(name, "--"), name
     assert candidates("member", "add", "--z") == {"--zone"} and not candidates("member", "list", "--z")
     assert candidates("role", "grant-permission", "carer", "") == {"read", "write", "readwrite"}
