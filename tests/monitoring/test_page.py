@@ -14,6 +14,15 @@ from watching import light_load
 
 PICTURES = os.environ.get("STRONGROOM_PICTURES")
 
+# The lowest contrast of any text, as WCAG 2 defines it.
+CONTRAST = """
+const light = color => color.match(/[\\d.]+/g).slice(0, 3).map(v => v / 255)
+  .map(v => v <= .04045 ? v / 12.92 : ((v + .055) / 1.055) ** 2.4)
+  .reduce((sum, v, i) => sum + v * [.2126, .7152, .0722][i], .05);
+const behind = e => (c => c.startsWith("rgba") ? behind(e.parentElement) : light(c))(getComputedStyle(e).backgroundColor);
+const ratios = [...document.querySelectorAll("body :not(input)")].map(e => light(getComputedStyle(e).color) / behind(e));
+return Math.min(...ratios.map(r => Math.max(r, 1 / r)));"""
+
 
 class Browser(webdriver.Chrome):
     def value(self, expression):
@@ -29,6 +38,7 @@ class Browser(webdriver.Chrome):
                 "width": width, "height": self.value("document.body.offsetHeight"), "deviceScaleFactor": 1,
                 "mobile": width < 500})
         assert self.value("document.documentElement.scrollWidth") <= width
+        assert self.execute_script(CONTRAST) >= 4.5
 
     def picture(self, name):
         if PICTURES:
@@ -83,6 +93,11 @@ def test_names_never_become_markup(page):
     assert shown[0] == 0 and "Alarm NOSPACE on <img src=x>" in shown[1]
     with pytest.raises(Exception, match="TrustedHTML"):
         page.value("document.body.innerHTML = '<b>'")
+
+
+def test_a_leader_without_news_of_a_majority_is_not_healthy(there, page):
+    status = {**json.loads(there.page(there.nodes[0], "status")), "leader": "1", "zones_survivable": None}
+    assert "Needs attention" in page.execute_script("render(arguments[0], [], ''); return document.title", status)
 
 
 def test_a_cluster_that_falls_apart_on_a_phone_in_the_dark(there, page):
