@@ -15,7 +15,9 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -31,10 +33,12 @@ static struct {
     enum sr_log_level level;
     enum sr_log_format format;
     char node[64];
+    bool is_journal;
 } settings = {.level = SR_LOG_INFO, .format = SR_LOG_LOGFMT};
 
 struct queued {
     struct sr_mail mail;
+    enum sr_log_level level;
     size_t size;
     char text[];
 };
@@ -44,8 +48,22 @@ static atomic_bool is_queued;   /* the thread runs: lines go through the queue *
 static atomic_size_t unwritten; /* lines in the queue or being written */
 static _Atomic uint64_t dropped;
 
+/* The variable alone does not tell: a process with another standard error may have inherited it. */
+static bool writes_to_journal(void)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat file;
+    if (stream == NULL || fstat(STDERR_FILENO, &file) != 0) {
+        return false;
+    }
+    char own[48];
+    (void)snprintf(own, sizeof(own), "%ju:%ju", (uintmax_t)file.st_dev, (uintmax_t)file.st_ino);
+    return strcmp(stream, own) == 0;
+}
+
 void sr_log_init(enum sr_log_level level, enum sr_log_format format, const char *node)
 {
+    settings.is_journal = writes_to_journal();
     settings.level = level;
     settings.format = format;
     snprintf(settings.node, sizeof(settings.node), "%s", node == NULL ? "" : node);
@@ -87,8 +105,16 @@ static void begin_line(struct sr_log_line *line, enum sr_log_level level, const 
 
 /* One write a line keeps lines whole: a pipe that is ready has room for one. False when the line is
  * lost: nobody has read for @patience_ms (negative: no limit), or the write failed. */
-static bool write_line(const char *text, size_t size, int patience_ms)
+static bool write_line(enum sr_log_level level, const char *text, size_t size, int patience_ms)
 {
+    static const char priorities[][4] = {"<7>", "<6>", "<4>", "<3>", "<2>"}; /* sd-daemon(3) */
+    char marked[3 + SR_LOG_LINE_BYTES_MAX];
+    if (settings.is_journal && size <= SR_LOG_LINE_BYTES_MAX) {
+        memcpy(marked, priorities[level], 3);
+        memcpy(marked + 3, text, size);
+        text = marked;
+        size += 3;
+    }
     struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
     while (size > 0) {
         int ready = poll(&output, 1, patience_ms);
@@ -105,10 +131,10 @@ static bool write_line(const char *text, size_t size, int patience_ms)
 
 void sr_log_last_words(const char *text, size_t size)
 {
-    (void)write_line(text, size, LAST_WORDS_MS);
+    (void)write_line(SR_LOG_FATAL, text, size, LAST_WORDS_MS);
 }
 
-static void enqueue(const struct sr_log_line *line)
+static void enqueue(enum sr_log_level level, const struct sr_log_line *line)
 {
     if (atomic_fetch_add(&unwritten, 1) >= LINES_WAITING_MAX) {
         atomic_fetch_sub(&unwritten, 1);
@@ -116,6 +142,7 @@ static void enqueue(const struct sr_log_line *line)
         return;
     }
     struct queued *queued = sr_alloc(sizeof(*queued) + line->used);
+    queued->level = level;
     queued->size = line->used;
     memcpy(queued->text, line->text, line->used);
     sr_mailbox_post_always(&queue, &queued->mail);
@@ -142,12 +169,12 @@ void sr_log(enum sr_log_level level, const char *part, const char *message, cons
     sr_log_line_end(&line);
     va_end(args);
     if (!atomic_load(&is_queued)) {
-        (void)write_line(line.text, line.used, -1);
+        (void)write_line(level, line.text, line.used, -1);
     } else if (level == SR_LOG_FATAL) {
         sr_log_finish();
         sr_log_last_words(line.text, line.used);
     } else {
-        enqueue(&line);
+        enqueue(level, &line);
     }
 }
 
@@ -158,7 +185,7 @@ static void write_list(struct sr_mail *list)
     while (list != NULL) {
         struct queued *queued = sr_container(list, struct queued, mail);
         list = list->next;
-        if (!write_line(queued->text, queued->size, -1)) {
+        if (!write_line(queued->level, queued->text, queued->size, -1)) {
             atomic_fetch_add(&dropped, 1);
         }
         atomic_fetch_sub(&unwritten, 1);
@@ -175,7 +202,7 @@ static bool tell_dropped(uint64_t count)
     begin_line(&line, SR_LOG_WARN, "log", "lines were dropped: nobody read the log");
     sr_log_line_put(&line, "count", text, false);
     sr_log_line_end(&line);
-    return write_line(line.text, line.used, -1);
+    return write_line(SR_LOG_WARN, line.text, line.used, -1);
 }
 
 static void *write_queue(void *arg)

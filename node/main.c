@@ -22,6 +22,7 @@
 #include "node/net/descriptors.h"
 #include "node/node.h"
 #include "node/preflight.h"
+#include "node/systemd.h"
 
 /* Exit codes tell a supervisor whether a restart can help. */
 enum {
@@ -225,6 +226,7 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
 {
     const struct timespec pause = {.tv_sec = 1};
     for (unsigned tries = 0; !is_stop_asked; tries++) {
+        sr_systemd_notify("STATUS=opening and checking the data");
         int status = sr_node_start(config, ret, err);
         if (status != SR_NO_SPACE) {
             return status;
@@ -233,6 +235,7 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
             sr_log(SR_LOG_ERROR, "node", "the start waits for space",
                    "reason=\"%s\" advice=\"make room for what the reason names\"", err->text);
         }
+        sr_systemd_notify("STATUS=the start waits for space");
         nanosleep(&pause, NULL); /* a signal ends it */
     }
     return SR_OK;
@@ -251,12 +254,16 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
         return EXIT_STOPPED;
     }
     running = node;
+    sr_systemd_notify("STATUS=running");
+    sr_systemd_ready();  /* also without a majority: some node has to be the first */
     if (is_stop_asked) { /* the signal may have come before running was set */
         sr_node_ask_stop(node);
     }
     int status = sr_node_wait(node, ret_restart, &err);
     int code = status == SR_OK ? EXIT_STOPPED : exit_code("stopped serving", &err);
     running = NULL;
+    sr_systemd_notify(*ret_restart ? "STATUS=installing a snapshot"
+                                   : "STOPPING=1\nSTATUS=stopping");
     sr_node_stop(node);
     if (status == SR_OK) {
         sr_log(SR_LOG_INFO, "node", *ret_restart ? "stopped to start anew" : "stopped", "");
@@ -282,6 +289,8 @@ static void log_reminders(const struct sr_config *config)
 static int run_node(struct sr_config *config)
 {
     struct sr_err err = {0};
+    sr_systemd_start();
+    sr_systemd_notify("STATUS=joining the cluster");
     if (sr_join(config, &err) != SR_OK) {
         return exit_code("cannot join", &err);
     }
@@ -317,6 +326,8 @@ int main(int argc, char **argv)
         sr_log_last_words(text, (size_t)size);
         return EXIT_CONFIG;
     }
+    char *kek_file = config->kek_file;
+    config->kek_file = sr_systemd_master_key(kek_file);
     if (arguments.check) {
         code = sr_preflight(config) == 0 ? EXIT_STOPPED : EXIT_CONFIG;
         if (code == EXIT_STOPPED) {
@@ -331,6 +342,7 @@ int main(int argc, char **argv)
         data_dir = NULL;
         sr_log_finish();
     }
+    config->kek_file = kek_file;
     sr_config_free(config);
     return code;
 }

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/net/pulse.h"
 #include "storage/state/cluster.h"
 
 static void take_proposals(struct sr_consensus *consensus)
@@ -89,6 +90,7 @@ static void take_snapshot_progress(struct sr_consensus *consensus)
 static void on_tick(uv_timer_t *tick)
 {
     struct sr_consensus *consensus = tick->data;
+    sr_pulse_beat();
     sr_core_state_full(consensus->core, sr_applier_lacks_space(consensus->applier));
     take_snapshot_progress(consensus);
     sr_core_tick(consensus->core);
@@ -217,8 +219,10 @@ static void run_loop(void *arg)
 {
     struct sr_consensus *consensus = arg;
     pthread_setname_np(pthread_self(), "sr-consensus");
+    sr_pulse_beat();
     sr_mailbox_work_in_turns(true);
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
+    sr_pulse_end();
 }
 
 void sr_consensus_loop_run(struct sr_consensus *consensus)

@@ -1,4 +1,4 @@
 strongroom_library(sr_net
-    SOURCES address.c blocking.c certificates.c descriptors.c guests.c listener.c stream.c
+    SOURCES address.c blocking.c certificates.c descriptors.c guests.c listener.c pulse.c stream.c
         stream_read.c stream_tls.c stream_write.c tls.c tls_ends.c tls_files.c tls_peer.c wake.c
     LINK sr_base PkgConfig::libuv PkgConfig::openssl)

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/net/pulse.h"
 #include "node/rpc/internal.h"
 
 #define TICK_MS 100
@@ -209,6 +210,7 @@ static void on_tick(uv_timer_t *timer)
 {
     struct rpc_loop *loop = timer->data;
     uint64_t now_ns = sr_clock_monotonic_ns();
+    sr_pulse_beat();
     rpc_budget_press(loop, now_ns);
     for (struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
         rpc_connection_tick(at, now_ns);
@@ -272,8 +274,10 @@ void rpc_loop_run(struct rpc_loop *loop)
     uv_prepare_start(&loop->prepare, on_prepare);
     uv_check_start(&loop->check, on_check);
     uv_timer_start(&loop->tick, on_tick, TICK_MS, TICK_MS);
+    sr_pulse_beat();
     sr_mailbox_work_in_turns(true);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
+    sr_pulse_end();
     sr_mailbox_work_in_turns(false);
     on_mail(loop);
 }

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The protocol of sd_notify(3): datagrams of text to the socket that NOTIFY_SOCKET names.
+ */
+#include "node/systemd.h"
+
+#include <limits.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "node/net/pulse.h"
+
+#define PAUSE_US_MAX 5000000u
+
+static int notify_fd = -1;
+static struct sockaddr_un address = {.sun_family = AF_UNIX};
+static socklen_t address_size;
+static uint64_t watchdog_us; /* 0: there is no watchdog */
+static atomic_bool is_ready;
+
+void sr_systemd_notify(const char *message)
+{
+    if (notify_fd >= 0) {
+        (void)sendto(notify_fd, message, strlen(message), MSG_NOSIGNAL, (struct sockaddr *)&address,
+                     address_size);
+    }
+}
+
+void sr_systemd_ready(void)
+{
+    atomic_store(&is_ready, true);
+    sr_systemd_notify("READY=1");
+}
+
+static void *keep_alive(void *arg)
+{
+    uint64_t pause_us = watchdog_us / 4;
+    if (pause_us == 0 || pause_us > PAUSE_US_MAX) {
+        pause_us = PAUSE_US_MAX;
+    }
+    for (;;) {
+        if (watchdog_us != 0 && sr_pulse_is_missing(watchdog_us / 2 * 1000)) {
+            sr_log(SR_LOG_ERROR, "node", "an event loop is stuck: the watchdog is not fed", "");
+        } else {
+            sr_systemd_notify(atomic_load(&is_ready) ? "WATCHDOG=1"
+                                                     : "EXTEND_TIMEOUT_USEC=60000000");
+        }
+        usleep((useconds_t)pause_us);
+    }
+    return arg;
+}
+
+void sr_systemd_start(void)
+{
+    const char *path = getenv("NOTIFY_SOCKET");
+    if (path == NULL || strlen(path) >= sizeof(address.sun_path)) {
+        return;
+    }
+    memcpy(address.sun_path, path, strlen(path) + 1);
+    if (path[0] == '@') {
+        address.sun_path[0] = 0;
+    }
+    address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
+    notify_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    const char *watchdog = getenv("WATCHDOG_USEC");
+    watchdog_us = watchdog == NULL ? 0 : strtoull(watchdog, NULL, 10);
+
+    sigset_t all;
+    sigset_t before;
+    sigfillset(&all);
+    sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0); /* the main thread takes signals */
+    pthread_t thread;
+    sr_check(pthread_create(&thread, NULL, keep_alive, NULL) == 0);
+    pthread_setname_np(thread, "sr-systemd");
+    sr_check(pthread_detach(thread) == 0);
+    sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+}
+
+char *sr_systemd_master_key(char *kek_file)
+{
+    static char path[PATH_MAX];
+    const char *dir = getenv("CREDENTIALS_DIRECTORY");
+    if (dir == NULL || strcmp(kek_file, "/etc/strongroom/master.key") != 0) {
+        return kek_file;
+    }
+    (void)snprintf(path, sizeof(path), "%s/master.key", dir);
+    return access(path, F_OK) == 0 ? path : kek_file;
+}

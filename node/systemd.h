@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the daemon and systemd tell each other. Without systemd it does nothing. Main thread only.
+ */
+#ifndef SR_NODE_SYSTEMD_H
+#define SR_NODE_SYSTEMD_H
+
+/* Start the thread that feeds the watchdog, and extends the start's timeout until sr_systemd_ready.
+ */
+void sr_systemd_start(void);
+/* Let `systemctl start` return. */
+void sr_systemd_ready(void);
+/* Send @message, in the form of sd_notify(3). */
+void sr_systemd_notify(const char *message);
+/* The path of the credential that stands for @kek_file, in static memory; or else @kek_file. */
+char *sr_systemd_master_key(char *kek_file);
+
+#endif
