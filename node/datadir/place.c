@@ -89,6 +89,14 @@ static bool is_mounted(const char *path)
            stat(parent, &above) == 0 && own.st_dev != above.st_dev;
 }
 
+/* The service's user owns /var/lib/strongroom, and cannot rename it either. */
+static bool is_parent_closed(const char *path)
+{
+    char parent[PATH_MAX];
+    return access(path, W_OK) == 0 && join_path(parent, path, "..", NULL) == SR_OK &&
+           access(parent, W_OK) != 0;
+}
+
 static void find_owner(struct sr_place *place, const char *kek_file)
 {
     struct stat info;
@@ -113,7 +121,7 @@ int sr_place_find(const char *data_dir, const char *kek_file, const char *doing,
     if (status != SR_OK) {
         return sr_err_prefix(err, "data_dir");
     }
-    ret->is_mount = is_mounted(ret->path);
+    ret->is_mount = is_mounted(ret->path) || is_parent_closed(ret->path);
     find_owner(ret, kek_file);
     return snprintf(ret->work, sizeof(ret->work), ret->is_mount ? "%s/.%s" : "%s.%s", ret->path,
                     doing) < (int)sizeof(ret->work)
@@ -339,6 +347,6 @@ void sr_place_act_as_owner(const char *data_dir, const char *kek_file)
     if (geteuid() == 0 && stat(data_dir, &dir) == 0 && stat(kek_file, &key) == 0 &&
         dir.st_uid == key.st_uid && dir.st_uid != 0 && setgroups(0, NULL) == 0 &&
         setegid(dir.st_gid) == 0) {
-        (void)seteuid(dir.st_uid);
+        (void)!seteuid(dir.st_uid); /* if it fails, root goes on as root */
     }
 }

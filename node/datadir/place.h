@@ -21,7 +21,7 @@
 struct sr_place {
     char path[PATH_MAX]; /* links are followed */
     char work[PATH_MAX]; /* for what is unfinished, on the same disk */
-    bool is_mount;
+    bool is_mount;       /* or it cannot be renamed for another reason */
     uid_t owner;
     gid_t group;
     mode_t mode;
