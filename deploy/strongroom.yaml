@@ -47,7 +47,7 @@ cluster:
   #     - n1.zone-a.example:2380
   #   # The one-time token that "strongroom member add" has printed, in a file that only its owner
   #   # may read. Left out for a place that was made without one.
-  #   token_file: /etc/strongroom/join-token
+  #   token_file: /etc/strongroom/join/token
   # Zones where the leader is wanted, the best first; up to 9. A leader elsewhere makes way for a
   # voter there that has been up and caught up for a while. Left out: it stays where it was elected.
   # preferred_zones: [a, b]

@@ -6,7 +6,7 @@ import subprocess
 
 from cluster import PATIENCE_S, ROOT
 
-SYSTEMCTL = re.compile(r"systemctl (start|stop) strongroomd")
+SYSTEMCTL = re.compile(r"systemctl (start|stop) strongroom")
 
 
 def blocks_of(path, language):

@@ -109,7 +109,8 @@ def test_the_morning_after_all_certificates_have_ended(dated):
     assert not any(can_call(node) for node in dated.nodes)
     for node in dated.nodes:
         Runbook(dated, "certificates", node, NAME=node.name, ADDRESS="127.0.0.1",
-                DAYS=DAYS, PKI=dated.pki.dir, TLS=dated.pki.dir).run()
+                DAYS=DAYS, PKI=dated.pki.dir, CERTIFICATE=dated.pki.path(f"{node.name}.crt"),
+                PRIVATE_KEY=dated.pki.path(f"{node.name}.key")).run()
     make_again(dated, "app")
     dated.wait_ready()
     assert dated.get("before") == "1"

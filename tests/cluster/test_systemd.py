@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a node tells systemd. tests/systems has the real one."""
+
+import ctypes
+import os
+import socket
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+from cluster import PATIENCE_S, Cluster, wait_for
+
+PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
+
+
+def hear(manager, word):
+    end = time.monotonic() + PATIENCE_S
+    manager.settimeout(PATIENCE_S)
+    while word not in manager.recv(999).decode():
+        assert time.monotonic() < end, word
+
+
+@pytest.fixture
+def ready(tmp_path):
+    """One node of three, so without a majority, that has said that it is ready."""
+    with closing(Cluster(tmp_path, 3)) as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind("")
+        node = cluster.nodes[0]
+        node.environment = {"NOTIFY_SOCKET": "@" + manager.getsockname()[1:].decode(), "WATCHDOG_USEC": "800000"}
+        node.write_config()
+        node.start()
+        hear(manager, "READY=1")
+        hear(manager, "WATCHDOG=1")
+        yield node, manager
+
+
+def test_a_stop_is_announced(ready):
+    node, manager = ready
+    node.process.terminate()
+    hear(manager, "STOPPING=1")
+
+
+def test_a_stuck_loop_starves_the_watchdog(ready):
+    node, manager = ready
+    thread, = (int(comm.parent.name) for comm in Path(f"/proc/{node.process.pid}/task").glob("*/comm")
+               if comm.read_text() == "sr-consensus\n")
+    ptrace = ctypes.CDLL(None).ptrace
+    if ptrace(PTRACE_SEIZE, thread, None, None) != 0:
+        pytest.skip("stopping one thread needs CAP_SYS_PTRACE")
+
+    def is_silent():
+        with suppress(TimeoutError):
+            return not manager.recv(999)
+        return "stuck" in node.log()
+
+    try:
+        ptrace(PTRACE_INTERRUPT, thread, None, None)
+        os.waitpid(thread, 0)
+        manager.settimeout(0.8)
+        wait_for(is_silent, "the watchdog to starve")
+    finally:
+        ptrace(PTRACE_DETACH, thread, None, None)
+    hear(manager, "WATCHDOG=1")
