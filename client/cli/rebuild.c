@@ -247,6 +247,11 @@ static int rebuild_node(struct rebuild *rebuild)
         }
         return SR_REFUSED;
     }
+    if (rebuild->remote.is_guessed) { /* the other guesses may be of another cluster */
+        char *confirmed = sr_strdup(rebuild->remote.answered);
+        sr_remote_redirect(&rebuild->remote, &confirmed, 1);
+        sr_free(confirmed);
+    }
     return replace_member(rebuild, members, members_find(members, rebuild->self->name));
 }
 
