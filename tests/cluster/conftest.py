@@ -4,7 +4,8 @@ from fixtures import (cluster, one_node, pytest_runtest_makereport,  # noqa: F40
 
 # Files are run beside each other: what takes minutes begins first.
 LONGEST = ("linearizability", "zones", "offsite", "membership", "runbooks", "disk_full", "failures",
-           "patroni", "go_client", "differential", "image", "recover", "restore", "drill", "corruption", "mixed_levels")
+           "patroni", "go_client", "differential", "image", "recover", "restore", "drill", "corruption", "mixed_levels",
+           "leases", "pauses", "memory", "identity", "library_chaos", "library_api", "library_failover")
 
 
 def pytest_collection_modifyitems(items):
