@@ -86,7 +86,8 @@ def test_new_certificates_are_taken_without_a_restart(dated):
     for node in dated.nodes:
         make_again(dated, node.name, key_waits_s=6 if node is dated.nodes[0] else 0)
     for node in dated.nodes:
-        wait_for(lambda node=node: days_left(node, "client") > 2000, "new files to be taken")
+        wait_for(lambda node=node: min(days_left(node, "client"), days_left(node, "peer")) > 2000,
+                 "new files to be taken, by one port after the other")
     assert "going on with the old" in dated.nodes[0].log()
     assert "[!]" not in admin(dated.nodes[0], "/readyz?verbose")[1]
     make_again(dated, "app")

@@ -39,6 +39,10 @@ TEST(a_write_that_reached_nobody_is_not_in_doubt)
     EXPECT(UNAVAILABLE, put, client, T("a"), T(""), WITH(.flags = STRONGROOM_FAIL_FAST));
     EXPECT(TIMEOUT, put, client, T("a"), T(""), WITH(.timeout_ms = 30));
     assert_says("https://localhost:1: connect");
+    EXPECT(OK, counter_add, db, T("n"), 1, NULL);
+    struct strongroom_request_id id = last->request_id; /* but a repeat stays in doubt */
+    EXPECT(OUTCOME_UNKNOWN, counter_add, client, T("n"), 1, WITH(.timeout_ms = 30, .repeat = &id));
+    assert_memory_equal(&last->request_id, &id, sizeof(id));
     strongroom_close(client);
 }
 
