@@ -63,7 +63,7 @@ cluster:
   # The highest feature level that this node acts at, 1 to 6. Lower it only to stay compatible while
   # a cluster is being upgraded: at level 1 members cannot be changed, and below 3 nothing is shipped
   # off-site. Left out: all it knows. docs/operations/upgrade-notes.md lists the levels.
-  # feature_level: 6
+  # feature_level: 7
 
 # The port for clients: gRPC over HTTP/2 over TLS 1.3. A certificate of the CA is required of them;
 # its common name is who they are.

@@ -10,6 +10,7 @@
  *   4  what members and backups need when one of them forgets, lies or is replaced
  *   5  leases, users and roles; times of full backups as a restore sees them
  *   6  versions are stored in a shorter form (storage/mvcc/record.h)
+ *   7  the audit log, changes of the archive secret on request, subjects that can be erased
  */
 #ifndef SR_PROTO_LEVEL_H
 #define SR_PROTO_LEVEL_H
@@ -19,8 +20,9 @@
 #define SR_FEATURE_LEVEL_TRUST   4
 #define SR_FEATURE_LEVEL_LEASES  5
 #define SR_FEATURE_LEVEL_SHORT   6
+#define SR_FEATURE_LEVEL_AUDIT   7
 
 /* What this program knows. */
-#define SR_FEATURE_LEVEL 6
+#define SR_FEATURE_LEVEL 7
 
 #endif
