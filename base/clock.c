@@ -10,12 +10,12 @@
 #include "base/clock.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <time.h>
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 #define TICK_NS   (50 * 1000 * 1000)
 #define GAP_NS    ((uint64_t)250 * 1000 * 1000)
@@ -83,15 +83,7 @@ void sr_clock_watch(void)
 {
     sr_check(atomic_load(&seen_ns) == 0);
     atomic_store(&seen_ns, read_clock_ns(CLOCK_MONOTONIC));
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0); /* the main thread takes signals */
-    pthread_t thread;
-    sr_check(pthread_create(&thread, NULL, watch_clock, NULL) == 0);
-    pthread_setname_np(thread, "sr-clock");
-    sr_check(pthread_detach(thread) == 0);
-    sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    sr_thread_start_detached("sr-clock", watch_clock);
 }
 
 bool sr_clock_wait(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t until_ns)

@@ -12,7 +12,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +24,7 @@
 #include "base/check.h"
 #include "base/log_line.h"
 #include "base/mailbox.h"
+#include "base/thread.h"
 
 #define LINES_WAITING_MAX 4096
 #define LAST_WORDS_MS     1000
@@ -224,14 +224,6 @@ void sr_log_start(void)
 {
     sr_check(!atomic_load(&is_queued));
     sr_mailbox_init(&queue, SIZE_MAX, NULL, NULL); /* enqueue bounds it by LINES_WAITING_MAX */
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0); /* the main thread takes signals */
-    pthread_t thread;
-    sr_check(pthread_create(&thread, NULL, write_queue, NULL) == 0);
-    pthread_setname_np(thread, "sr-log");
-    sr_check(pthread_detach(thread) == 0);
-    sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    sr_thread_start_detached("sr-log", write_queue);
     atomic_store(&is_queued, true);
 }

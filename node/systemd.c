@@ -5,8 +5,6 @@
 #include "node/systemd.h"
 
 #include <limits.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -16,8 +14,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "node/net/pulse.h"
 
 #define PAUSE_US_MAX 5000000u
@@ -75,15 +73,7 @@ void sr_systemd_start(void)
     const char *watchdog = getenv("WATCHDOG_USEC");
     watchdog_us = watchdog == NULL ? 0 : strtoull(watchdog, NULL, 10);
 
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0); /* the main thread takes signals */
-    pthread_t thread;
-    sr_check(pthread_create(&thread, NULL, keep_alive, NULL) == 0);
-    pthread_setname_np(thread, "sr-systemd");
-    sr_check(pthread_detach(thread) == 0);
-    sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    sr_thread_start_detached("sr-systemd", keep_alive);
 }
 
 char *sr_systemd_master_key(char *kek_file)

@@ -9,6 +9,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "base/thread.h"
 #include "client/lib/loop.h"
 
 void lookup_release(struct lookup *lookup)
@@ -54,7 +55,7 @@ struct lookup *lookup_start(const struct address *address, const struct pem_path
         return NULL;
     }
     pthread_t thread;
-    int error = loop_start_thread(&thread, run_lookup, lookup);
+    int error = sr_thread_start(&thread, run_lookup, lookup);
     if (error != 0) {
         lookup->references = 1;
         lookup_release(lookup);

@@ -8,12 +8,12 @@
 #include "client/lib/loop.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "base/thread.h"
 #include "client/lib/routing.h"
 
 #define TICK_BUSY_MS 10
@@ -278,17 +278,6 @@ static void *run_thread(void *arg)
     return NULL;
 }
 
-int loop_start_thread(pthread_t *ret, void *(*run)(void *), void *arg)
-{
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = pthread_create(ret, NULL, run, arg);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return error;
-}
-
 bool loop_open(struct strongroom *client, bool has_thread)
 {
     client->poller = epoll_create1(EPOLL_CLOEXEC);
@@ -303,7 +292,7 @@ bool loop_open(struct strongroom *client, bool has_thread)
         return false;
     }
     loop_hurry(client);
-    errno = has_thread ? loop_start_thread(&client->thread, run_thread, client) : 0;
+    errno = has_thread ? sr_thread_start(&client->thread, run_thread, client) : 0;
     client->has_thread = has_thread && errno == 0;
     return errno == 0;
 }

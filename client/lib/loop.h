@@ -28,7 +28,5 @@ void loop_notify(struct strongroom *client);
 void loop_run_chores(struct strongroom *client);
 /* Wait until @call is ready. The mutex is given back meanwhile. */
 void loop_wait(struct call *call);
-/* Start a thread that takes no signals. Returns 0 or an errno. It needs no mutex. */
-int loop_start_thread(pthread_t *ret, void *(*run)(void *), void *arg);
 
 #endif

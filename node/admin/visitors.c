@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
@@ -18,6 +17,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/mailbox.h"
+#include "base/thread.h"
 #include "node/net/address.h"
 #include "node/net/guests.h"
 #include "node/net/listener.h"
@@ -206,12 +206,7 @@ void sr_visitors_serve(struct sr_visitors *visitors, struct MHD_Daemon *daemon,
     visitors->arg = arg;
     visitors->is_serving = true;
     atomic_store(&visitors->is_stopped, false);
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0); /* the main thread takes signals */
-    sr_check(pthread_create(&visitors->thread, NULL, serve_visitors, visitors) == 0);
-    sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    sr_check(sr_thread_start(&visitors->thread, serve_visitors, visitors) == 0);
     pthread_setname_np(visitors->thread, "sr-admin");
 }
 

@@ -3,11 +3,11 @@
  * All loops together: it opens them with the acceptor, runs each on a thread, and drains and stops
  * them. The loops get their orders as messages, so nothing here waits for a lock that a loop holds.
  */
-#include <signal.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "node/rpc/internal.h"
 
 static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
@@ -90,16 +90,11 @@ static void *run_loop(void *arg)
 void sr_rpc_start(struct sr_rpc *rpc)
 {
     sr_check(!rpc->running);
-    sigset_t all;
-    sigset_t before;
-    sigfillset(&all);
-    sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0); /* only main gets signals */
     for (unsigned i = 0; i < rpc->loop_count; i++) {
         struct rpc_loop *loop = &rpc->loops[i];
         sr_check(loop->handler.on_call != NULL);
-        sr_check(pthread_create(&loop->thread, NULL, run_loop, loop) == 0);
+        sr_check(sr_thread_start(&loop->thread, run_loop, loop) == 0);
     }
-    sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
     rpc->running = true;
 }
 

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A thread inherits its signal mask, so its creator blocks all signals for a moment.
+ */
+#include "base/thread.h"
+
+#include <signal.h>
+
+#include "base/check.h"
+
+int sr_thread_start(pthread_t *ret, void *(*run)(void *), void *arg)
+{
+    sigset_t all;
+    sigset_t before;
+    sigfillset(&all);
+    sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
+    int error = pthread_create(ret, NULL, run, arg);
+    sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    return error;
+}
+
+void sr_thread_start_detached(const char *name, void *(*run)(void *))
+{
+    pthread_t thread;
+    sr_check(sr_thread_start(&thread, run, NULL) == 0);
+    pthread_setname_np(thread, name);
+    sr_check(pthread_detach(thread) == 0);
+}
