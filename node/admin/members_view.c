@@ -10,9 +10,6 @@
 #include "proto/rpc.pb-c.h"
 #include "storage/state/cluster.h"
 
-/* The leader tells the progress each second. After this long it says nothing about now. */
-#define PROGRESS_AGE_MAX_MS 10000
-
 void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_members *ret)
 {
     *ret = (struct sr_admin_members){0};
@@ -24,7 +21,7 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
         sr_consensus_progress(node->consensus, ret->progress, &ret->progress_age_ms);
     ret->has_zones = ret->record != NULL && ret->record->epoch > 0 && ret->progress_count > 0 &&
                      ret->record->n_members <= SR_MEMBERS_MAX &&
-                     ret->progress_age_ms <= PROGRESS_AGE_MAX_MS;
+                     ret->progress_age_ms <= SR_PROGRESS_AGE_MS_MAX;
     if (ret->has_zones) {
         struct sr_zone_member zones[SR_MEMBERS_MAX];
         sr_member_health(ret->record, ret->progress, ret->progress_count, zones);

@@ -8,9 +8,6 @@
 #include "node/cluster/member_health.h"
 #include "storage/state/cluster.h"
 
-/* The leader tells the progress each second. After this long it says nothing about now. */
-#define PROGRESS_AGE_MS_MAX 10000
-
 /* ---- The record ---- */
 
 static Strongroom__MemberRecord *initial_member(const struct sr_initial_member *from)
@@ -76,7 +73,7 @@ bool service_progress(const struct sr_service *service, struct sr_member_progres
     }
     uint64_t age_ms = 0;
     *ret_count = context->progress(context->arg, out, &age_ms);
-    return *ret_count > 0 && age_ms <= PROGRESS_AGE_MS_MAX;
+    return *ret_count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
 }
 
 const struct sr_member_progress *service_progress_find(const struct sr_member_progress *list,

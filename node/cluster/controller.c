@@ -22,8 +22,6 @@
 
 /* How long to wait after a change, before the next one. */
 #define RETRY_MS UINT64_C(5000)
-/* The leader says each second how far the members are. Older news does not count. */
-#define PROGRESS_AGE_MS_MAX 10000
 
 struct sr_controller {
     struct sr_controller_options options;
@@ -242,7 +240,7 @@ static size_t look_around(const struct sr_controller *controller,
     uint64_t age_ms = 0;
     size_t told = env_of(controller)->progress(env_of(controller)->arg, progress, &age_ms);
     size_t count = 0;
-    if (age_ms > PROGRESS_AGE_MS_MAX) {
+    if (age_ms > SR_PROGRESS_AGE_MS_MAX) {
         return 0;
     }
     for (size_t i = 0; i < told; i++) {

@@ -6,9 +6,6 @@
 
 #include "proto/rpc.pb-c.h"
 
-/* The leader says each second how far the members are. Older news does not count. */
-#define PROGRESS_AGE_MS_MAX 10000
-
 static const char *zone_of(const Strongroom__ClusterRecord *record, uint64_t id)
 {
     for (size_t i = 0; i < record->n_members; i++) {
@@ -56,7 +53,7 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
         ret->alarms_corrupt += corrupt;
         ret->alarms_no_space += !corrupt;
     }
-    if (record->epoch > 0 && age_ms <= PROGRESS_AGE_MS_MAX) {
+    if (record->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {
         count_voters(record, progress, progress_count, ret);
     }
     strongroom__cluster_record__free_unpacked(record, NULL);

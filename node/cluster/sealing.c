@@ -15,8 +15,6 @@
 
 /* How long to wait after a proposal. */
 #define RETRY_MS UINT64_C(5000)
-/* The leader says each second how far the members are. Older news does not count. */
-#define PROGRESS_AGE_MS_MAX 10000
 
 /* Propose @change, whose @slot gets @secret. */
 static enum sr_api_error propose_secret(const struct sr_controller_env *env,
@@ -73,7 +71,7 @@ static bool are_removed_gone(const struct sr_controller_env *env,
             return false;
         }
     }
-    return count > 0 && age_ms <= PROGRESS_AGE_MS_MAX;
+    return count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
 }
 
 /* The id that was removed last, if the secret is older than that removal; 0: the secret is good. */

@@ -9,6 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* The leader tells the progress each second. After this long it says nothing about now. */
+#define SR_PROGRESS_AGE_MS_MAX 10000
+
 /* The role that a member has in libraft's configuration. The cluster record may want another. */
 enum sr_role { SR_ROLE_NONE, SR_ROLE_LEARNER, SR_ROLE_VOTER };
 
