@@ -14,6 +14,7 @@
 #include "node/cluster/initial_members.h"
 #include "node/node.h"
 #include "node/node_internal.h"
+#include "node/peer/peers.h"
 #include "node/snapshot/snapshots.h"
 
 static void ask_stop(void *arg)
@@ -32,6 +33,12 @@ static unsigned get_feature_level(void *arg)
 {
     const struct sr_node *node = arg;
     return sr_controller_feature_level(sr_controller_loop_controller(node->controller));
+}
+
+static void get_version(void *arg, uint64_t member, char *ret)
+{
+    const struct sr_node *node = arg;
+    sr_peers_version(sr_consensus_peers(node->consensus), member, ret);
 }
 
 static void get_offsite(void *arg, struct sr_backup_scheduler_view *ret)
@@ -116,6 +123,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
         .progress = sr_node_progress,
         .feature_level = get_feature_level,
         .offsite = get_offsite,
+        .version = get_version,
         .back_up_now = back_up_now,
         .page = make_page,
         .ask_stop = ask_stop,

@@ -104,7 +104,7 @@ static int list_members(struct arguments *arguments)
     if (output_is_json()) {
         members_print_json(members);
     } else {
-        members_print_table(&arguments->remote, members);
+        members_print_table(members);
     }
     return EXIT_DONE;
 }

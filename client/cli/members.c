@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * All but versions comes from one MemberStatus call: the node that answers tells what it knows,
+ * Everything comes from one MemberStatus call: the node that answers tells what it knows,
  * also without a majority. So "?" and "not known" mean that this node has not heard from a leader.
  */
 #include "client/cli/members.h"
@@ -14,8 +14,6 @@
 
 #include "client/cli/output.h"
 #include "storage/backup/rfc3339.h"
-
-#define VERSION_TIMEOUT_MS 2000
 
 static int compare_names(const void *a, const void *b)
 {
@@ -179,29 +177,7 @@ static void set_progress(struct output_table *table, size_t column, const Member
     }
 }
 
-static bool is_from(const Members *answer, const Member *member)
-{
-    return answer != NULL && answer->header != NULL && answer->header->member_id == member->id;
-}
-
-/* Only a member itself knows its version. */
-static void set_version(struct output_table *table, size_t column, const struct sr_remote *remote,
-                        const Members *answer, const Member *member)
-{
-    struct sr_err err = {0};
-    struct sr_remote own;
-    sr_remote_open_like(&own, remote);
-    if (!is_from(answer, member) && member->up && member->n_client_urls > 0) {
-        own.timeout_ms = VERSION_TIMEOUT_MS;
-        sr_remote_redirect(&own, member->client_urls, 1);
-        answer = members_fetch(&own, &err);
-    }
-    output_table_set(table, column, "%s",
-                     is_from(answer, member) && *answer->version != 0 ? answer->version : "?");
-    sr_remote_close(&own);
-}
-
-void members_print_table(const struct sr_remote *remote, const Members *members)
+void members_print_table(const Members *members)
 {
     static const char *const titles[] = {"NAME",  "ID",      "ZONE",         "ROLE",       "STATE",
                                          "LEVEL", "VERSION", "PEER ADDRESS", "CLIENT URLS"};
@@ -217,7 +193,7 @@ void members_print_table(const struct sr_remote *remote, const Members *members)
                          member->id == members->leader ? "leader" : member_role(member));
         set_progress(&table, 4, members, member);
         output_table_set(&table, 5, "%u", member->feature_level);
-        set_version(&table, 6, remote, members, member);
+        output_table_set(&table, 6, "%s", *member->version != 0 ? member->version : "?");
         output_table_set(&table, 7, "%s", member->peer_address);
         char urls[OUTPUT_CELL_BYTES];
         join_urls(member, urls, sizeof(urls));
@@ -305,6 +281,7 @@ static void print_member(struct sr_json *json, const Member *member)
     sr_json_bool(json, "set_back", member->set_back);
     sr_json_number(json, "match_index", member->match_index);
     sr_json_number(json, "lag_entries", member->lag_entries);
+    sr_json_text(json, "version", member->version);
     sr_json_number(json, "feature_level", member->feature_level);
     sr_json_number(json, "image_bytes", member->image_bytes);
     sr_json_number(json, "image_total_bytes", member->image_total_bytes);

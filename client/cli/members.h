@@ -31,8 +31,8 @@ const char *member_role(const Member *member);
 /* Its name, or "(not taken)" for a place without a node. */
 const char *member_name(const Member *member);
 
-/* Print all members on standard output. For the table, each that is up is asked for its version. */
-void members_print_table(const struct sr_remote *remote, const Members *members);
+/* Print all members on standard output. */
+void members_print_table(const Members *members);
 void members_print_json(const Members *members);
 /* Print facts about the cluster, one on each line. */
 void members_print_summary(const Members *members);

@@ -16,7 +16,7 @@ static void print_help(void)
          "\n"
          "Prints the leader, how many zones the cluster can lose, its feature level, its alarms,\n"
          "and the zone, role and state of each member. All of it is what the first node that\n"
-         "answers knows, but each member is asked for its own version.\n"
+         "answers knows.\n"
          "\n" REMOTE_HELP);
 }
 
@@ -47,7 +47,7 @@ int command_status(int argc, char **argv)
         } else {
             members_print_summary(members);
             puts("");
-            members_print_table(&remote, members);
+            members_print_table(members);
         }
     }
     sr_remote_close(&remote);

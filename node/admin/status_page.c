@@ -38,19 +38,13 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
 
 static void put_version(struct sr_json *json, const struct sr_admin_options *node, uint64_t member)
 {
-    const struct sr_peers *links = sr_consensus_peers(node->consensus);
-    const struct sr_peer_metrics *peers[SR_PEERS_MAX];
-    size_t count = sr_peers_metrics(links, peers);
-    const char *version = member == node->member_id ? STRONGROOM_VERSION : "";
-    for (size_t i = 0; i < count; i++) {
-        version = peers[i]->member == member ? peers[i]->version : version;
-    }
+    char version[SR_VERSION_BYTES];
+    sr_peers_version(sr_consensus_peers(node->consensus), member, version);
     if (version[0] == 0) {
         sr_json_null(json, "version");
     } else {
         sr_json_text(json, "version", version);
     }
-    sr_peers_metrics_done(links);
 }
 
 static void put_members(struct sr_json *json, const struct sr_admin_options *node,

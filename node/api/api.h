@@ -47,6 +47,8 @@ struct sr_service_context {
      * makes no backups. */
     void (*offsite)(void *arg, struct sr_backup_scheduler_view *ret);
     void (*back_up_now)(void *arg);
+    /* As sr_peers_version. NULL: none is known. */
+    void (*version)(void *arg, uint64_t member, char *ret);
     struct sr_watch_metrics *watch_metrics;
     unsigned watch_progress_ms;                 /* how often quiet watchers hear how far they are */
     const struct sr_certificates *certificates; /* to warn before they end; NULL: no warnings */

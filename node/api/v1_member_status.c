@@ -7,6 +7,7 @@
 #include "node/api/internal.h"
 #include "node/api/v1.h"
 #include "node/net/certificates.h"
+#include "node/peer/peers.h"
 #include "proto/level.h"
 
 /* A response, and what it points to. */
@@ -14,6 +15,7 @@ struct view {
     Strongroom__V1__MemberStatusResponse response;
     Strongroom__V1__Member members[SR_MEMBERS_MAX];
     Strongroom__V1__Member *member_pointers[SR_MEMBERS_MAX];
+    char versions[SR_MEMBERS_MAX][SR_VERSION_BYTES];
     Strongroom__V1__Alarm alarms[SR_ALARMS_MAX];
     Strongroom__V1__Alarm *alarm_pointers[SR_ALARMS_MAX];
     char warnings[2 * SR_CERTIFICATE_PORTS_MAX][SR_CERTIFICATE_WARNING_BYTES];
@@ -42,6 +44,14 @@ static void add_members(struct view *view, const Strongroom__ClusterRecord *reco
         strongroom__v1__member__init(&view->members[i]);
         service_describe_member(record->members[i], &view->members[i]);
         view->member_pointers[i] = &view->members[i];
+    }
+}
+
+static void add_versions(struct view *view, const struct sr_service_context *context)
+{
+    for (size_t i = 0; context->version != NULL && i < view->response.n_members; i++) {
+        context->version(context->arg, view->members[i].id, view->versions[i]);
+        view->members[i].version = view->versions[i];
     }
 }
 
@@ -154,6 +164,7 @@ void service_member_status(struct sr_service *service, struct sr_call *call,
     view.response.feature_level =
         context->feature_level == NULL ? SR_FEATURE_LEVEL : context->feature_level(context->arg);
     add_members(&view, record);
+    add_versions(&view, context);
     add_alarms(&view, record);
     add_progress(&view, service, record);
     add_warnings(&view, context->certificates);

@@ -284,3 +284,15 @@ void sr_peers_metrics_done(const struct sr_peers *peers)
 {
     pthread_mutex_unlock(peers->metrics_mutex);
 }
+
+void sr_peers_version(const struct sr_peers *peers, uint64_t member, char ret[SR_VERSION_BYTES])
+{
+    const struct sr_peer_metrics *others[SR_PEERS_MAX];
+    size_t count = sr_peers_metrics(peers, others);
+    const char *version = member == peers->self ? STRONGROOM_VERSION : "";
+    for (size_t i = 0; i < count; i++) {
+        version = others[i]->member == member ? others[i]->version : version;
+    }
+    link_copy_printable(ret, SR_VERSION_BYTES, version);
+    sr_peers_metrics_done(peers);
+}

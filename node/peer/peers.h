@@ -29,6 +29,8 @@
 #include "node/peer/frame.h"
 #include "proto/limits.h"
 
+#define SR_VERSION_BYTES 32
+
 struct sr_peers;
 struct sr_bulk;
 
@@ -122,8 +124,8 @@ struct sr_peer_metrics {
     uint64_t member;
     const char *name;
     struct sr_gauge up;
-    struct sr_gauge feature_level; /* as its last hello said; 0: not yet heard */
-    char version[32];              /* likewise; empty: not known */
+    struct sr_gauge feature_level;  /* as its last hello said; 0: not yet heard */
+    char version[SR_VERSION_BYTES]; /* likewise; empty: not known */
     struct sr_counter sent_bytes;
     struct sr_counter received_bytes;
     struct sr_counter dropped_messages;
@@ -135,5 +137,7 @@ struct sr_peer_metrics {
 size_t sr_peers_metrics(const struct sr_peers *peers,
                         const struct sr_peer_metrics *ret[SR_PEERS_MAX]);
 void sr_peers_metrics_done(const struct sr_peers *peers);
+/* Any thread: the version of @member, which may be this node. Empty: it is not known. */
+void sr_peers_version(const struct sr_peers *peers, uint64_t member, char ret[SR_VERSION_BYTES]);
 
 #endif

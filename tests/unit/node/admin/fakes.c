@@ -120,6 +120,13 @@ size_t sr_peers_metrics(const struct sr_peers *peers,
     return 2;
 }
 
+void sr_peers_version(const struct sr_peers *peers, uint64_t member, char ret[SR_VERSION_BYTES])
+{
+    (void)peers;
+    (void)member;
+    ret[0] = 0;
+}
+
 void sr_peers_metrics_done(const struct sr_peers *peers)
 {
     (void)peers;
