@@ -11,7 +11,7 @@ add_subdirectory(cluster)
 add_subdirectory(api)
 add_subdirectory(admin)
 
-add_executable(strongroomd main.c node.c preflight.c services.c storage.c systemd.c)
+add_executable(strongroomd clock_check.c main.c node.c preflight.c services.c storage.c systemd.c)
 target_link_libraries(strongroomd PRIVATE
     sr_backups sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)
 install(TARGETS strongroomd RUNTIME DESTINATION sbin)

@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
+#include "node/clock_check.h"
 #include "node/cluster/join.h"
 #include "node/datadir/suspect.h"
 #include "node/net/descriptors.h"
@@ -138,7 +139,7 @@ static void print_help(void)
          "Runs one node of a Strongroom cluster until SIGTERM or SIGINT.\n"
          "\n"
          "  --config FILE   the node's configuration; deploy/strongroom.yaml documents it\n"
-         "  --check         check configuration, keys, certificates and ports, then exit\n"
+         "  --check         check configuration, keys, certificates, ports and clock\n"
          "  --version       print the version\n"
          "  --help          print this\n"
          "\n"
@@ -329,7 +330,8 @@ int main(int argc, char **argv)
     char *kek_file = config->kek_file;
     config->kek_file = sr_systemd_master_key(kek_file);
     if (arguments.check) {
-        code = sr_preflight(config) == 0 ? EXIT_STOPPED : EXIT_CONFIG;
+        int found = sr_preflight(config);
+        code = sr_clock_check(config) && found == 0 ? EXIT_STOPPED : EXIT_CONFIG;
         if (code == EXIT_STOPPED) {
             printf("%s: ok\n", arguments.config);
         }

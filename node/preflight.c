@@ -4,18 +4,14 @@
  */
 #include <errno.h>
 #include <libgen.h>
-#include <openssl/pem.h>
-#include <openssl/x509v3.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/timex.h>
 #include <unistd.h>
 
 #include "base/secret.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/joined.h"
+#include "node/datadir/lock.h"
 #include "node/net/address.h"
 #include "node/net/tls.h"
 #include "node/preflight.h"
@@ -35,28 +31,22 @@ static int check_tls(const char *field, const struct sr_config_tls *paths, const
     struct sr_tls_files files = {paths->certificate, paths->private_key, paths->ca};
     struct sr_err err = {0};
     struct sr_tls *tls = NULL;
-    int found =
-        sr_tls_server_new(&files, "h2", false, &tls, &err) == SR_OK ? 0 : report(field, err.text);
-    const char *fault = found == 0 && name != NULL ? sr_tls_chain_fault(tls) : NULL;
+    if (sr_tls_server_new(&files, "h2", false, &tls, &err) != SR_OK) {
+        return report(field, err.text);
+    }
+    int found = 0;
+    const char *fault = name != NULL ? sr_tls_chain_fault(tls) : NULL;
     if (fault != NULL) {
         sr_err_set(&err, SR_REFUSED, "the CA refuses the certificate: %s", fault);
         found += report(field, err.text);
     }
-    sr_tls_free(tls);
-    BIO *file = BIO_new_file(paths->certificate, "r");
-    X509 *leaf = file != NULL ? PEM_read_bio_X509(file, NULL, NULL, NULL) : NULL;
-    BIO_free(file);
-    if (leaf == NULL) {
-        return found;
-    }
-    if (X509_cmp_current_time(X509_get0_notAfter(leaf)) < 0 ||
-        X509_cmp_current_time(X509_get0_notBefore(leaf)) > 0) {
+    if (!sr_tls_is_valid_now(tls)) {
         found += report(field, "the certificate is not valid now: renew it, or set the clock");
     }
-    if (name != NULL && X509_check_host(leaf, name, 0, 0, NULL) != 1) {
+    if (name != NULL && !sr_tls_has_dns_name(tls, name)) {
         found += report(field, "the certificate does not name this node");
     }
-    X509_free(leaf);
+    sr_tls_free(tls);
     return found;
 }
 
@@ -81,28 +71,6 @@ static int check_port(const char *field, const char *text)
     return found;
 }
 
-/* Trying the lock could fail a start, so this reads the kernel's list. It compares only the inode:
- * on btrfs, the list and stat name different devices. */
-static bool is_running(const char *dir)
-{
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "%s/lock", dir);
-    struct stat info;
-    FILE *locks = stat(path, &info) == 0 ? fopen("/proc/locks", "re") : NULL;
-    if (locks == NULL) {
-        return false;
-    }
-    char inode[32];
-    char line[256];
-    snprintf(inode, sizeof(inode), ":%ju ", (uintmax_t)info.st_ino);
-    bool locked = false;
-    while (!locked && fgets(line, sizeof(line), locks) != NULL) {
-        locked = strstr(line, "FLOCK") != NULL && strstr(line, inode) != NULL;
-    }
-    (void)fclose(locks);
-    return locked;
-}
-
 static int check_writable(const char *dir)
 {
     char path[PATH_MAX];
@@ -112,35 +80,25 @@ static int check_writable(const char *dir)
     return ok ? 0 : report("data_dir", "this user cannot write or create it");
 }
 
-static int check_owner(struct sr_config *config, uint64_t cluster, uint64_t member)
+static int check_directory(struct sr_config *config, struct sr_err *err)
 {
-    struct sr_err err = {0};
     Strongroom__JoinReply *joined = NULL;
-    int status = sr_joined_read(config->data_dir, &joined, &err);
+    int status = sr_joined_read(config->data_dir, &joined, err);
     if (status == SR_OK) {
-        status = sr_joined_take(config, joined, &err);
+        status = sr_joined_take(config, joined, err);
         strongroom__join_reply__free_unpacked(joined, NULL);
     }
-    if (status != SR_OK && status != SR_NOT_FOUND) {
-        return report("data_dir", err.text);
-    }
-    return cluster == config->cluster.id && member == sr_config_self(config)->id
-               ? 0
-               : report("data_dir", "it belongs to another cluster or member: check the names");
+    return status == SR_OK || status == SR_NOT_FOUND ? sr_datadir_check(config, err) : status;
 }
 
 static int check_data(struct sr_config *config)
 {
     struct sr_err err = {0};
     uint8_t *kek = NULL;
-    uint64_t cluster = 0;
-    uint64_t member = 0;
-    int found = 0;
-    int status = sr_datadir_identity(config->data_dir, &cluster, &member, &err);
-    if (status != SR_NOT_FOUND) {
-        found =
-            status == SR_OK ? check_owner(config, cluster, member) : report("data_dir", err.text);
-    }
+    int status = check_directory(config, &err);
+    int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report("data_dir", err.text);
+    uint64_t cluster = config->cluster.id;
+    uint64_t member = sr_config_self(config)->id;
     if (sr_kek_read(config->kek_file, &kek, &err) != SR_OK) {
         return found + report("kek_file", err.text);
     }
@@ -195,13 +153,10 @@ int sr_preflight(struct sr_config *config)
     if (config->offsite != NULL) {
         found += check_offsite(config->offsite);
     }
-    if (!is_running(config->data_dir)) {
+    if (!sr_datadir_is_locked(config->data_dir)) {
         found += check_port("client.listen", config->client.listen);
         found += check_port("peer.listen", config->peer.listen);
         found += check_port("admin.listen", config->admin.listen);
-    }
-    if (adjtimex(&(struct timex){0}) == TIME_ERROR) {
-        report("clock", "the clock is not synchronised: run an NTP client");
     }
     return found;
 }

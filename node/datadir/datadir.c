@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -22,6 +21,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "node/datadir/lock.h"
 
 /* The value of the field "removed". The first versions wrote 1, even if only one other member had
  * said so. So 1 does not count. */
@@ -52,25 +52,6 @@ static bool exists(const char *dir, const char *name)
 {
     char path[PATH_MAX];
     return join_path(path, dir, name, NULL) == SR_OK && access(path, F_OK) == 0;
-}
-
-static int take_lock(struct sr_datadir *dir, struct sr_err *err)
-{
-    char path[PATH_MAX];
-    if (join_path(path, dir->path, "lock", err) != SR_OK) {
-        return SR_INVALID;
-    }
-    dir->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (dir->lock_fd < 0) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", path);
-    }
-    if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0) {
-        return errno == EWOULDBLOCK
-                   ? sr_err_set(err, SR_REFUSED, "data_dir %s is in use by another strongroomd",
-                                dir->path)
-                   : sr_err_errno(err, SR_IO, errno, "lock %s", path);
-    }
-    return SR_OK;
 }
 
 /* ---- The format file ---- */
@@ -230,9 +211,6 @@ static int complete_format(struct sr_datadir *dir, struct sr_err *err)
 static int bootstrap(struct sr_datadir *dir, const char *keyring_path, const uint8_t *kek,
                      struct sr_err *err)
 {
-    if (exists(dir->log_path, "vote") || exists(dir->state_path, "data.mdb")) {
-        return sr_err_set(err, SR_CORRUPT, "data_dir %s has data but no format file", dir->path);
-    }
     if (unlink(keyring_path) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", keyring_path);
     }
@@ -243,10 +221,10 @@ static int bootstrap(struct sr_datadir *dir, const char *keyring_path, const uin
     return status != SR_OK ? status : write_format(dir, err);
 }
 
-static int check_parts(const struct sr_datadir *dir, const char *keyring_path, struct sr_err *err)
+static int check_parts(const struct sr_datadir *dir, struct sr_err *err)
 {
     const char *lost = NULL;
-    if (access(keyring_path, F_OK) != 0) {
+    if (!exists(dir->path, "keyring")) {
         lost = "keyring";
     } else if (dir->started && !exists(dir->log_path, "vote")) {
         lost = "log/vote";
@@ -263,10 +241,22 @@ static int check_parts(const struct sr_datadir *dir, const char *keyring_path, s
                       dir->path, lost);
 }
 
+/* Whether a node may run on @dir. Only reads. SR_NOT_FOUND: it is new. */
+static int inspect(struct sr_datadir *dir, struct sr_err *err)
+{
+    char text[FORMAT_TEXT_MAX];
+    int status = read_format_text(dir, text, err);
+    if (status == SR_NOT_FOUND &&
+        (exists(dir->log_path, "vote") || exists(dir->state_path, "data.mdb"))) {
+        return sr_err_set(err, SR_CORRUPT, "data_dir %s has data but no format file", dir->path);
+    }
+    status = status == SR_OK ? check_format(dir, text, err) : status;
+    return status == SR_OK ? check_parts(dir, err) : status;
+}
+
 static int open_keyring(struct sr_datadir *dir, const char *kek_file, struct sr_err *err)
 {
     char path[PATH_MAX];
-    char text[FORMAT_TEXT_MAX];
     uint8_t *kek = NULL;
     int status = join_path(path, dir->path, "keyring", err);
     if (status != SR_OK) {
@@ -276,17 +266,11 @@ static int open_keyring(struct sr_datadir *dir, const char *kek_file, struct sr_
     if (status != SR_OK) {
         return sr_err_prefix(err, "kek_file");
     }
-    status = read_format_text(dir, text, err);
+    status = inspect(dir, err);
     if (status == SR_NOT_FOUND) {
         status = bootstrap(dir, path, kek, err);
     } else if (status == SR_OK) {
-        status = check_format(dir, text, err);
-        if (status == SR_OK) {
-            status = check_parts(dir, path, err);
-        }
-        if (status == SR_OK) {
-            status = complete_format(dir, err);
-        }
+        status = complete_format(dir, err);
     }
     if (status == SR_OK) {
         status = sr_keyring_open(path, kek, dir->cluster_id, dir->member_id, &dir->keyring, err);
@@ -295,19 +279,30 @@ static int open_keyring(struct sr_datadir *dir, const char *kek_file, struct sr_
     return status;
 }
 
+static int describe(const struct sr_config *config, struct sr_datadir *dir, struct sr_err *err)
+{
+    *dir = (struct sr_datadir){
+        .lock_fd = -1, .cluster_id = config->cluster.id, .member_id = sr_config_self(config)->id};
+    snprintf(dir->cluster_name, sizeof(dir->cluster_name), "%s",
+             config->cluster.name ? config->cluster.name : "?");
+    snprintf(dir->path, sizeof(dir->path), "%s", config->data_dir);
+    int status = join_path(dir->log_path, config->data_dir, "log", err);
+    return status == SR_OK ? join_path(dir->state_path, config->data_dir, "state", err) : status;
+}
+
+int sr_datadir_check(const struct sr_config *config, struct sr_err *err)
+{
+    struct sr_datadir dir;
+    int status = describe(config, &dir, err);
+    return status == SR_OK ? inspect(&dir, err) : status;
+}
+
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)
 {
-    struct sr_datadir dir = {
-        .lock_fd = -1, .cluster_id = config->cluster.id, .member_id = sr_config_self(config)->id};
-    int status = SR_OK;
-    snprintf(dir.cluster_name, sizeof(dir.cluster_name), "%s",
-             config->cluster.name ? config->cluster.name : "?");
-    if (snprintf(dir.path, sizeof(dir.path), "%s", config->data_dir) >= (int)sizeof(dir.path)) {
-        return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
-    }
-    if ((status = join_path(dir.log_path, dir.path, "log", err)) != SR_OK ||
-        (status = join_path(dir.state_path, dir.path, "state", err)) != SR_OK ||
-        (status = make_dir(dir.path, err)) != SR_OK || (status = take_lock(&dir, err)) != SR_OK ||
+    struct sr_datadir dir;
+    int status = describe(config, &dir, err);
+    if (status != SR_OK || (status = make_dir(dir.path, err)) != SR_OK ||
+        (status = sr_datadir_lock(dir.path, &dir.lock_fd, err)) != SR_OK ||
         (status = make_dir(dir.log_path, err)) != SR_OK ||
         (status = make_dir(dir.state_path, err)) != SR_OK ||
         (status = open_keyring(&dir, config->kek_file, err)) != SR_OK) {

@@ -44,6 +44,9 @@ struct sr_datadir {
  * SR_REFUSED (in use; another cluster's or member's), SR_REMOVED, SR_FORMAT (newer, or not ours),
  * SR_KEY, SR_CORRUPT (a part is missing), SR_IO. */
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err);
+/* The checks of sr_datadir_open that need neither lock nor key, with its errors. Only reads.
+ * SR_NOT_FOUND (without @err): the directory is new. */
+int sr_datadir_check(const struct sr_config *config, struct sr_err *err);
 /* To which cluster and member the directory @path belongs, even if that member was removed. Only
  * reads. SR_NOT_FOUND, SR_FORMAT, SR_CORRUPT, SR_IO. */
 int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *ret_member_id,

@@ -189,6 +189,16 @@ const char *sr_tls_chain_fault(struct sr_tls *tls)
     return verdict == X509_V_OK ? NULL : X509_verify_cert_error_string(verdict);
 }
 
+bool sr_tls_is_valid_now(struct sr_tls *tls)
+{
+    pthread_mutex_lock(&tls->mutex);
+    const X509 *own = SSL_CTX_get0_certificate(tls->ctx);
+    bool is_valid = ASN1_TIME_cmp_time_t(X509_get0_notBefore(own), time(NULL)) <= 0 &&
+                    ASN1_TIME_cmp_time_t(X509_get0_notAfter(own), time(NULL)) >= 0;
+    pthread_mutex_unlock(&tls->mutex);
+    return is_valid;
+}
+
 int sr_tls_renew(struct sr_tls *tls, struct sr_err *err)
 {
     SSL_CTX *ctx = NULL;

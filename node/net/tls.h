@@ -34,6 +34,10 @@ int sr_tls_client_new(const struct sr_tls_files *files, const char *alpn, struct
 int sr_tls_renew(struct sr_tls *tls, struct sr_err *err);
 /* Why the CA of @tls refuses its own certificate, as a static text; or NULL. Any thread. */
 const char *sr_tls_chain_fault(struct sr_tls *tls);
+/* Whether its own certificate has begun and not ended. Any thread. */
+bool sr_tls_is_valid_now(struct sr_tls *tls);
+/* Whether the other side will find @name in that certificate. Any thread. */
+bool sr_tls_has_dns_name(struct sr_tls *tls, const char *name);
 void sr_tls_free(struct sr_tls *tls); /* NULL is fine; streams have references of their own */
 
 #endif

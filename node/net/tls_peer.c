@@ -74,15 +74,27 @@ bool sr_tls_speaks(const SSL *ssl, const char *protocol)
     return size == strlen(protocol) && memcmp(chosen, protocol, size) == 0;
 }
 
-bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name)
+static bool has_dns_name(X509 *certificate, const char *name)
 {
-    X509 *certificate = SSL_get0_peer_certificate(ssl);
     /* With a leading dot OpenSSL would accept any name below that domain. */
     if (certificate == NULL || name[0] == '\0' || name[0] == '.') {
         return false;
     }
     bool has = X509_check_host(certificate, name, 0, NAME_CHECK_FLAGS, NULL) == 1;
     ERR_clear_error();
+    return has;
+}
+
+bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name)
+{
+    return has_dns_name(SSL_get0_peer_certificate(ssl), name);
+}
+
+bool sr_tls_has_dns_name(struct sr_tls *tls, const char *name)
+{
+    pthread_mutex_lock(&tls->mutex);
+    bool has = has_dns_name(SSL_CTX_get0_certificate(tls->ctx), name);
+    pthread_mutex_unlock(&tls->mutex);
     return has;
 }
 

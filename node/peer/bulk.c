@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "proto/limits.h"
 
 /* For looking up the name, connecting and TLS. */
@@ -31,6 +32,8 @@ struct sr_bulk {
     struct sr_buf out;
     struct sr_buf in;
     struct sr_arena arena;
+    uint64_t asked_ms, answered_ms; /* our wall clock around the hello */
+    uint64_t their_ms;              /* that of the other side in between; 0: not told */
 };
 
 struct sr_bulk *sr_bulk_accept(struct sr_blocking *blocking, const atomic_bool *stop)
@@ -126,10 +129,10 @@ static int check_answer(const struct sr_bulk_options *options, const Strongroom_
                           (int)envelope->message_case);
     }
     const Strongroom__Hello *hello = envelope->hello;
-    bool is_join = options->purpose == STRONGROOM__HELLO__PURPOSE__JOIN;
+    bool has_no_id = options->purpose == STRONGROOM__HELLO__PURPOSE__JOIN || options->self == 0;
     bool is_meant = hello->session == asked->session && hello->purpose == asked->purpose &&
-                    (is_join || (hello->member_id == options->target &&
-                                 hello->cluster_id == options->cluster_id));
+                    (has_no_id || (hello->member_id == options->target &&
+                                   hello->cluster_id == options->cluster_id));
     if (is_meant && options->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
         return SR_OK; /* an older version refuses this purpose, but the answer shows that it runs */
     }
@@ -165,6 +168,7 @@ static int say_hello(struct sr_bulk *bulk, const struct sr_bulk_options *options
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     envelope.hello = &hello;
+    bulk->asked_ms = sr_clock_wall_ms();
     int status = sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
     if (status != SR_OK) {
         return status;
@@ -174,7 +178,22 @@ static int say_hello(struct sr_bulk *bulk, const struct sr_bulk_options *options
     if (status != SR_OK) {
         return status;
     }
-    return check_answer(options, &hello, answer.envelope, err);
+    status = check_answer(options, &hello, answer.envelope, err);
+    bulk->answered_ms = sr_clock_wall_ms();
+    bulk->their_ms = status == SR_OK ? answer.envelope->hello->wall_ms : 0;
+    return status;
+}
+
+bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms)
+{
+    uint64_t theirs = bulk->their_ms;
+    if (theirs == 0 || theirs > INT64_MAX) {
+        return false;
+    }
+    *ret_ms = theirs < bulk->asked_ms      ? (int64_t)(bulk->asked_ms - theirs)
+              : theirs > bulk->answered_ms ? -(int64_t)(theirs - bulk->answered_ms)
+                                           : 0;
+    return true;
 }
 
 int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret, struct sr_err *err)
@@ -186,7 +205,8 @@ int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret,
     }
     struct sr_blocking *blocking = NULL;
     struct sr_blocking_target target = {options->address, options->target_name};
-    status = sr_blocking_connect(&target, tls, options->stop, CONNECT_TIMEOUT_MS, &blocking, err);
+    unsigned timeout_ms = options->connect_ms != 0 ? options->connect_ms : CONNECT_TIMEOUT_MS;
+    status = sr_blocking_connect(&target, tls, options->stop, timeout_ms, &blocking, err);
     sr_tls_free(tls);
     if (status != SR_OK) {
         return status;

@@ -25,6 +25,7 @@ struct sr_bulk_options {
     const char *address; /* host:port */
     Strongroom__Hello__Purpose purpose;
     uint32_t feature_level;
+    unsigned connect_ms;            /* timeout until TLS is up; 0: ten seconds */
     const struct sr_tls_files *tls; /* read each time, so a renewed certificate counts at once */
     const atomic_bool *stop;        /* see node/net/blocking.h */
 };
@@ -33,6 +34,9 @@ struct sr_bulk_options {
  * other side says that we were removed, SR_LIMIT when it is busy, SR_REFUSED with its reason. */
 int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret,
                     struct sr_err *err);
+/* After that: by how much our wall clock is at least ahead of the other side's (behind: negative).
+ * A slow network never adds to it. False: the other side did not tell its time. */
+bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms);
 /* The accepting end. Takes over @blocking; the loop has read its hello already. */
 struct sr_bulk *sr_bulk_accept(struct sr_blocking *blocking, const atomic_bool *stop);
 void sr_bulk_close(struct sr_bulk *bulk); /* says goodbye first; NULL is fine */

@@ -105,9 +105,11 @@ static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello 
 {
     struct sr_peers *peers = incoming->peers;
     bool is_join = hello->purpose == STRONGROOM__HELLO__PURPOSE__JOIN;
-    bool is_known = is_join ? link_check_format(hello, refusal)
-                            : link_check_hello(peers, hello, incoming->stream, refusal) != NULL;
-    if (!is_known || hello->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
+    bool is_probe = hello->purpose == STRONGROOM__HELLO__PURPOSE__PROBE;
+    bool has_no_id = is_join || (is_probe && hello->member_id == 0);
+    bool is_known = has_no_id ? link_check_format(hello, refusal)
+                              : link_check_hello(peers, hello, incoming->stream, refusal) != NULL;
+    if (!is_known || is_probe) {
         return is_known;
     }
     if (peers->events.on_bulk == NULL ||

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "node/peer/peers_internal.h"
 
 #define LENGTH_BYTES ((size_t)4)
@@ -137,6 +138,7 @@ static void fill_hello(const struct sr_peers *peers, Strongroom__Hello *hello, u
     static char version[] = STRONGROOM_VERSION;
     strongroom__hello__init(hello);
     hello->version = version;
+    hello->wall_ms = sr_clock_wall_ms();
     hello->cluster_id = peers->cluster_id;
     hello->member_id = peers->self;
     hello->target_id = target;

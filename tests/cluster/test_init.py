@@ -8,10 +8,12 @@ import pathlib
 import re
 import socket
 import subprocess
+from contextlib import closing
 
 import pytest
 
-from cluster import STRONGROOM, STRONGROOMD, Pki, free_port
+from cluster import STRONGROOM, STRONGROOMD, Cluster, Pki, free_port
+from faults import give_clocks, set_clock
 
 INIT = ["init", "--name=r", "--out=r", "--node=a,a,a", "--node=b,b,b"]
 
@@ -30,6 +32,10 @@ def findings(node, *prefix):
                             capture_output=True, text=True)
     assert (result.returncode, result.stdout) == (2, ""), result.stderr
     return result.stderr
+
+
+def is_sanitized():
+    return re.search(b"__[at]san_init", pathlib.Path(STRONGROOMD).read_bytes())
 
 
 def test_init_prints_the_documented_commands():
@@ -56,6 +62,18 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
     text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib", str(tmp_path))
     (etc / "here").write_text(re.sub(r":23\d\d", lambda _: f":{free_port()}", text))
     subprocess.run([STRONGROOMD, "--config", etc / "here", "--check"], check=True)
+
+
+def test_init_asks_at_a_terminal():
+    keyboard, terminal = os.openpty()
+    os.write(keyboard, b"No Name\nr\na,a,a\nb,b,b:1\nb,b,b\nc,c,c\n\n")
+    made = subprocess.run([STRONGROOM, "init"], stdin=terminal, capture_output=True, text=True, timeout=60)
+    os.close(keyboard)
+    os.close(terminal)
+    assert made.returncode == 0 and made.stderr.count("Name of") == 2 and "no port" in made.stderr
+    os.rename("r", "asked")
+    assert run(*INIT, "--node=c,c,c").stdout == made.stdout
+    assert pathlib.Path("asked/b/strongroom.yaml").read_text() == pathlib.Path("r/b/strongroom.yaml").read_text()
 
 
 def test_init_warns():
@@ -106,7 +124,7 @@ def test_check_tells_all_findings(one_node):
 @pytest.mark.parametrize("shift", ["-9d", "+900d"])
 def test_check_of_dates(one_node, shift):
     libraries = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-    if not libraries or re.search(b"__[at]san_init", pathlib.Path(STRONGROOMD).read_bytes()):
+    if not libraries or is_sanitized():
         pytest.skip("needs libfaketime, and a build without sanitizers")
     assert "not valid now" in findings(one_node.nodes[0], "env", f"LD_PRELOAD={libraries[0]}",
                                        f"FAKETIME={shift}")
@@ -131,6 +149,8 @@ def test_check_of_a_stopped_node(one_node):
     powerless = ["setpriv", "--bounding-set=-dac_override"] if os.getuid() == 0 else []
     assert "cannot write" in findings(node, *powerless)
     node.data_dir.chmod(0o700)
+    (node.data_dir / "log/vote").unlink()
+    assert "has lost log/vote" in findings(node)
     one_node.name = "other"
     node.write_config()
     assert "another cluster" in findings(node)
@@ -143,3 +163,29 @@ def test_check_of_offsite_files(one_node):
     node.write_config()
     found = findings(node)
     assert "/no/key" in found and "/no/login" in found and "/no/ca" in found
+
+
+def test_check_takes_no_common_name_for_the_name(one_node):
+    """Nor do the other members."""
+    pki = one_node.pki
+    subprocess.run(["openssl", "req", "-x509", "-key", pki.path("n1.key"), "-subj", "/CN=n1", "-out", "cn"], check=True)
+    os.replace("cn", pki.path("n1.crt"))
+    assert "does not name this node" in findings(one_node.nodes[0])
+
+
+def test_check_compares_clocks(tmp_path):
+    if is_sanitized():
+        pytest.skip("needs a build without sanitizers")
+    with closing(Cluster(tmp_path, 3)) as cluster:
+        first, second, third = cluster.nodes
+        give_clocks(cluster)
+        cluster.start()
+        set_clock(second, 100)
+        result = first.run_once("--check")  # the third agrees, so the fault is not here
+        assert result.returncode == 0 and f"behind that of {second.peer_address}" in result.stderr
+        set_clock(third, -30)
+        offset = re.search(rf"([\d.]+) s ahead of that of {third.peer_address}", findings(first))
+        assert 20 < float(offset[1]) <= 30
+        first.kill()
+        assert "behind" in findings(cluster.new_node("n4", "a"))
+        assert "cluster id" not in second.log()

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * flock(2) cannot be asked, only tried. So a question holds the lock for a moment, and a start
+ * tries more than once.
+ */
+#include "node/datadir/lock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+
+#define TRIES    10
+#define PAUSE_MS 20
+
+static int open_lock(const char *dir, int flags)
+{
+    char path[PATH_MAX + 8]; /* the kernel refuses what was cut */
+    snprintf(path, sizeof(path), "%s/lock", dir);
+    return open(path, flags | O_CLOEXEC, 0600);
+}
+
+int sr_datadir_lock(const char *dir, int *ret_fd, struct sr_err *err)
+{
+    int fd = open_lock(dir, O_RDWR | O_CREAT);
+    if (fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "open %s/lock", dir);
+    }
+    int error = EWOULDBLOCK;
+    for (int i = 0; i < TRIES && error == EWOULDBLOCK; i++) {
+        if (flock(fd, LOCK_EX | LOCK_NB) == 0) {
+            *ret_fd = fd;
+            return SR_OK;
+        }
+        error = errno;
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+    }
+    close(fd);
+    return error == EWOULDBLOCK
+               ? sr_err_set(err, SR_REFUSED, "data_dir %s is in use by another strongroomd", dir)
+               : sr_err_errno(err, SR_IO, error, "lock %s/lock", dir);
+}
+
+bool sr_datadir_is_locked(const char *dir)
+{
+    int fd = open_lock(dir, O_RDONLY);
+    if (fd < 0) {
+        return false;
+    }
+    bool is_locked = flock(fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    close(fd);
+    return is_locked;
+}
