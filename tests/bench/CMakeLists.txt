@@ -12,3 +12,6 @@ target_link_libraries(raftlog_bench PRIVATE sr_raftlog)
 
 add_executable(client_bench client_bench.c)
 target_link_libraries(client_bench PRIVATE strongroom_options strongroom_shared)
+
+add_executable(client_floor client_floor.c)
+target_link_libraries(client_floor PRIVATE sr_base PkgConfig::libnghttp2 PkgConfig::openssl)
