@@ -243,6 +243,8 @@ struct sr_core_peer {
     bool read_waiting;
     bool read_asked; /* in the round under way */
     bool term_confirmed;
+    bool is_spared; /* the last round did not need its answer: the next does not ask it */
+    uint64_t read_term_waiting; /* its term, as its question says */
     uint64_t read_round;
     uint64_t read_round_waiting;
     struct sr_core_questions leases_asked;

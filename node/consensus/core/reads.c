@@ -13,6 +13,9 @@
  * On a follower, a round is one ReadIndex to the leader. Reads that arrive during a round wait for
  * the next one: an index that was found before a read began proves nothing for it.
  *
+ * The question has the follower's term, which is a yes for the follower's own reads: they began
+ * before it. Where leader and follower are a majority, the leader needs no round for them.
+ *
  * An index counts during one term only. The floor may lie on entries that no majority has. A later
  * leader may replace them, and then nothing reaches that index before somebody writes again. So
  * with each new term or leader, all reads ask anew.
@@ -88,6 +91,7 @@ static bool ask_leader(struct sr_core *core, struct sr_core_peer *leader)
 {
     Strongroom__ReadIndex message = STRONGROOM__READ_INDEX__INIT;
     message.round = core->reads.round;
+    message.term = raft_current_term(&core->raft);
     struct sr_buf *ids = core->reads.questions.ids;
     message.look = (int64_t *)(void *)ids[0].data;
     message.n_look = ids[0].size / sizeof(int64_t);
@@ -148,7 +152,7 @@ void sr_core_reads_ask(struct sr_core *core, struct sr_core_peer *peer,
 {
     uint64_t round = message->round;
     if (!sr_core_leads(core)) {
-        sr_core_reads_tell_index(core, peer, round, true);
+        sr_core_reads_refuse(core, peer, round);
         return;
     }
     if (peer->read_asked && peer->read_round == round) {
@@ -156,6 +160,7 @@ void sr_core_reads_ask(struct sr_core *core, struct sr_core_peer *peer,
     }
     peer->read_waiting = true;
     peer->read_round_waiting = round;
+    peer->read_term_waiting = message->term;
     sr_core_questions_set(&peer->leases_waiting, message);
 }
 
@@ -235,11 +240,14 @@ static void expire(struct sr_core *core, struct sr_core_list *list)
 }
 
 /* Ask again with each tick, since questions and answers may be lost. Any answer to this round
- * counts. */
+ * counts. The leader asks everybody then, and so learns who answers first now. */
 void sr_core_reads_tick(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
     struct sr_core_peer *leader = sr_core_peer(core, reads->asked_leader);
+    for (size_t i = 0; i < core->peer_count; i++) {
+        core->peers[i].is_spared = false;
+    }
     if (reads->asking && reads->asked_leader == 0 && sr_core_leads(core)) {
         sr_core_reads_probe(core);
     } else if (reads->asking && leader != NULL) {

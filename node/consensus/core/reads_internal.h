@@ -17,10 +17,9 @@ void sr_core_reads_abandon(struct sr_core *core);
 
 /* ---- reads_leader.c ---- */
 
-/* Answer the question @round of @peer: with the index, or that it is @refused. */
-void sr_core_reads_tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t round,
-                              bool refused);
-/* Ask the voters that have not confirmed our term in this round. */
+/* Refuse the question @round of @peer. */
+void sr_core_reads_refuse(struct sr_core *core, struct sr_core_peer *peer, uint64_t round);
+/* Ask the voters that have not confirmed our term in this round, unless they are spared. */
 void sr_core_reads_probe(struct sr_core *core);
 /* Refuse all peers that wait for an index. */
 void sr_core_reads_refuse_peers(struct sr_core *core);

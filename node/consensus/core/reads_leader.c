@@ -3,30 +3,45 @@
  * A round of reads on the leader. It notes an index and asks the voters whether its term is still
  * the newest. When a majority says yes, its own reads and those of the followers get that index.
  * reads.c says why that is safe.
+ *
+ * Until the next tick, further rounds ask only that majority. If one of it fails, the reads wait
+ * for that tick.
  */
 #include "node/consensus/core/internal.h"
 #include "node/consensus/core/reads_internal.h"
 
-void sr_core_reads_tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t round,
-                              bool refused)
+static void send_reply(struct sr_core *core, struct sr_core_peer *peer,
+                       Strongroom__ReadIndexReply *reply)
 {
-    sr_check(refused || (peer->read_asked && peer->read_round == round));
-    Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
-    reply.round = round;
-    reply.refused = refused;
-    reply.index = refused ? 0 : core->reads.index;
-    if (!refused) {
-        struct sr_buf *left = peer->leases_asked.ids;
-        sr_core_questions_answer(core, &peer->leases_asked);
-        reply.looked = (uint64_t *)(void *)left[0].data;
-        reply.n_looked = left[0].size / sizeof(uint64_t);
-        reply.renewed = (uint64_t *)(void *)left[1].data;
-        reply.n_renewed = left[1].size / sizeof(uint64_t);
-    }
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX_REPLY;
-    envelope.read_index_reply = &reply;
+    envelope.read_index_reply = reply;
     sr_core_send(core, peer, &envelope, NULL, 0);
+}
+
+void sr_core_reads_refuse(struct sr_core *core, struct sr_core_peer *peer, uint64_t round)
+{
+    Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
+    reply.round = round;
+    reply.refused = true;
+    send_reply(core, peer, &reply);
+}
+
+static void tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
+{
+    sr_check(peer->read_asked);
+    Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
+    reply.round = peer->read_round;
+    reply.index = index;
+    struct sr_buf *left = peer->leases_asked.ids;
+    sr_core_questions_answer(core, &peer->leases_asked);
+    reply.looked = (uint64_t *)(void *)left[0].data;
+    reply.n_looked = left[0].size / sizeof(uint64_t);
+    reply.renewed = (uint64_t *)(void *)left[1].data;
+    reply.n_renewed = left[1].size / sizeof(uint64_t);
+    sr_core_commits_await(peer, index);
+    send_reply(core, peer, &reply);
+    peer->read_asked = false;
 }
 
 void sr_core_reads_probe(struct sr_core *core)
@@ -39,8 +54,9 @@ void sr_core_reads_probe(struct sr_core *core)
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
     envelope.term_probe = &message;
     for (size_t i = 0; i < core->peer_count; i++) {
-        if (!core->peers[i].term_confirmed && sr_core_is_voter(core, core->peers[i].id)) {
-            sr_core_send(core, &core->peers[i], &envelope, NULL, 0);
+        struct sr_core_peer *peer = &core->peers[i];
+        if (!peer->term_confirmed && !peer->is_spared && sr_core_is_voter(core, peer->id)) {
+            sr_core_send(core, peer, &envelope, NULL, 0);
         }
     }
     core->reads.sent_ms = core->now_ms;
@@ -55,37 +71,49 @@ static bool anybody_waits(const struct sr_core *core)
     return waits;
 }
 
+static uint64_t read_index(struct sr_core *core)
+{
+    uint64_t commit = raft_commit_index(&core->raft);
+    uint64_t floor = sr_core_guarded(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
+    return floor > commit ? floor : commit;
+}
+
+/* The question that waits, if there is one, becomes the one to answer. */
+static void take_question(struct sr_core_peer *peer)
+{
+    peer->read_asked = peer->read_waiting;
+    peer->read_round = peer->read_round_waiting;
+    if (peer->read_waiting) {
+        struct sr_core_questions before = peer->leases_asked;
+        peer->leases_asked = peer->leases_waiting;
+        peer->leases_waiting = before;
+    }
+    peer->read_waiting = false;
+}
+
 static void start_round(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
-    uint64_t commit = raft_commit_index(&core->raft);
-    uint64_t floor = sr_core_guarded(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
     sr_check(!reads->asking && reads->asked.head == NULL); /* one round at a time */
     reads->asking = true;
     reads->asked_leader = 0;
     reads->round++;
     reads->term = raft_current_term(&core->raft);
-    reads->index = floor > commit ? floor : commit;
+    reads->index = read_index(core);
     reads->started_ms = core->now_ms;
     reads->asked = reads->waiting;
     reads->waiting = (struct sr_core_list){0};
     for (size_t i = 0; i < core->peer_count; i++) {
-        struct sr_core_peer *peer = &core->peers[i];
-        peer->term_confirmed = false;
-        peer->read_asked = peer->read_waiting;
-        peer->read_round = peer->read_round_waiting;
-        if (peer->read_waiting) {
-            struct sr_core_questions before = peer->leases_asked;
-            peer->leases_asked = peer->leases_waiting;
-            peer->leases_waiting = before;
-        }
-        peer->read_waiting = false;
+        core->peers[i].term_confirmed = false;
+        take_question(&core->peers[i]);
     }
     sr_count(&core->metrics->read_rounds, 1);
     sr_core_reads_probe(core);
 }
 
-static bool confirmed_by_majority(struct sr_core *core)
+/* Whether we are a majority with @asker, or if that is NULL, with those who confirmed this round.
+ */
+static bool is_majority(struct sr_core *core, const struct sr_core_peer *asker)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     unsigned voters = 0;
@@ -96,8 +124,9 @@ static bool confirmed_by_majority(struct sr_core *core)
         }
         struct sr_core_peer *peer = sr_core_peer(core, conf->servers[i].id);
         voters++;
-        confirmed +=
-            peer == NULL ? conf->servers[i].id == core->options.self : peer->term_confirmed;
+        confirmed += peer == NULL    ? conf->servers[i].id == core->options.self
+                     : asker != NULL ? peer == asker
+                                     : peer->term_confirmed;
     }
     return confirmed > voters / 2 || !sr_core_guarded(core, SR_GUARD_READ_ROUND);
 }
@@ -107,10 +136,10 @@ void sr_core_reads_refuse_peers(struct sr_core *core)
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->read_asked) {
-            sr_core_reads_tell_index(core, peer, peer->read_round, true);
+            sr_core_reads_refuse(core, peer, peer->read_round);
         }
         if (peer->read_waiting) {
-            sr_core_reads_tell_index(core, peer, peer->read_round_waiting, true);
+            sr_core_reads_refuse(core, peer, peer->read_round_waiting);
         }
         peer->read_asked = false;
         peer->read_waiting = false;
@@ -122,12 +151,23 @@ static void finish_round(struct sr_core *core)
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->read_asked) {
-            sr_core_commits_await(peer, core->reads.index);
-            sr_core_reads_tell_index(core, peer, peer->read_round, false);
-            peer->read_asked = false;
+            tell_index(core, peer, core->reads.index);
         }
+        peer->is_spared = !peer->term_confirmed;
     }
     sr_core_reads_take_index(core, core->reads.index, NULL);
+}
+
+static void answer_without_round(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        struct sr_core_peer *peer = &core->peers[i];
+        if (peer->read_waiting && peer->read_term_waiting == raft_current_term(&core->raft) &&
+            is_majority(core, peer)) {
+            take_question(peer);
+            tell_index(core, peer, read_index(core));
+        }
+    }
 }
 
 void sr_core_reads_lead(struct sr_core *core)
@@ -139,8 +179,9 @@ void sr_core_reads_lead(struct sr_core *core)
         sr_core_reads_abandon(core);
         sr_core_reads_refuse_peers(core);
     }
+    answer_without_round(core);
     for (;;) {
-        if (reads->asking && !confirmed_by_majority(core)) {
+        if (reads->asking && !is_majority(core, NULL)) {
             return;
         }
         if (reads->asking) {

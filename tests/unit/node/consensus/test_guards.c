@@ -411,13 +411,13 @@ static bool hold_confirmations(struct sim *s, size_t from, size_t to, const stru
 static void read_across_restart(uint32_t guards_off)
 {
     struct sr_err err;
-    sim_init(&sim, 1, 3);
+    sim_init(&sim, 1, 5); /* of three, the leader answers at once */
     sim.guards_off = guards_off;
     sim.election_timeout_ms = 2000;
     sim_start(&sim);
     assert_true(sim_run(&sim, 20000, sim_has_leader));
     size_t leader = sim_leader(&sim);
-    size_t follower = (leader + 1) % 3;
+    size_t follower = (leader + 1) % 5;
     sim_propose(&sim, leader);
     assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 5000, sim_converged));
     sim.nodes[follower].disk.state_index = sim.nodes[follower].applied;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads whose index comes to nothing: it lay on entries that a later leader replaced.
+ * Reads whose index comes to nothing: it lay on entries that a later leader replaced. And whom a
+ * read needs.
  */
 #include "base/log.h"
 #include "sim.h"
@@ -103,11 +104,61 @@ static void test_a_stream_of_reads_goes_on_likewise(void **state)
     finish();
 }
 
+/* Returns the leader. */
+static size_t start_with_a_write(size_t nodes)
+{
+    sim_init(&sim, 7, nodes);
+    sim_start(&sim);
+    assert_true(sim_run(&sim, 5000, sim_has_leader));
+    sim_propose(&sim, sim_leader(&sim));
+    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 5000, sim_converged));
+    return sim_leader(&sim);
+}
+
+static void test_a_follower_of_three_needs_no_round(void **state)
+{
+    (void)state;
+    size_t leader = start_with_a_write(3);
+    expect_answered(sim_read(&sim, (leader + 1) % 3));
+    assert_int_equal(sr_counter_read(&sim.nodes[leader].metrics.read_rounds), 0);
+    finish();
+}
+
+static void test_two_of_five_read_nothing(void **state)
+{
+    (void)state;
+    size_t leader = start_with_a_write(5);
+    for (size_t i = 2; i < 5; i++) {
+        sim_isolate(&sim, (leader + i) % 5, true);
+    }
+    size_t read = sim_read(&sim, (leader + 1) % 5);
+    sim_run(&sim, 1000, NULL);
+    assert_true(sim.reads[read].waits);
+    finish();
+}
+
+static void test_a_spared_voter_is_asked_when_the_other_stops(void **state)
+{
+    (void)state;
+    size_t leader = start_with_a_write(3);
+    for (size_t i = 0; i < 10; i++) {
+        struct sim_node *stopped = &sim.nodes[(leader + 1 + i % 2) % 3];
+        stopped->paused = true;
+        sim_read(&sim, leader);
+        assert_true(sim_run(&sim, 120, sim_all_answered));
+        stopped->paused = false;
+    }
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_reads_go_on_after_their_index_was_replaced),
         cmocka_unit_test(test_a_stream_of_reads_goes_on_likewise),
+        cmocka_unit_test(test_a_follower_of_three_needs_no_round),
+        cmocka_unit_test(test_two_of_five_read_nothing),
+        cmocka_unit_test(test_a_spared_voter_is_asked_when_the_other_stops),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
