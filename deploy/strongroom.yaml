@@ -123,6 +123,9 @@ admin:
   #   private_key: /etc/strongroom/tls/n1.key
   #   # A CA of its own, so that monitoring has no certificate that reads records.
   #   ca: /etc/strongroom/tls/monitoring-ca.crt
+  # With tls: /livez and /readyz tell their status code, and no more, also to a client without a
+  # certificate. The probes of Kubernetes have none.
+  open_probes: false
 
 storage:
   # Address space for the database file, 64 MiB to 64 TiB: the most that it can ever grow to. It

@@ -187,6 +187,7 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
     }
     struct sr_admin_options options = node->pages;
     options.tls = config->admin.tls == NULL ? NULL : &tls;
+    options.open_probes = config->admin.open_probes;
     int status = sr_admin_start(&options, &node->admin, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "admin port");

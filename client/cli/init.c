@@ -24,6 +24,7 @@ static void print_help(void)
           "  --name NAME          the name of the cluster\n"
           "  --node NAME,ZONE,HOST\n"
           "                       3 to 5 machines; HOST is a DNS name or an IP address\n"
+          "  --service HOST       one more DNS name for all nodes, as that of a load balancer\n"
           "  --ipv6               listen on IPv6, though no HOST is such an address\n"
           "  --backup URL         back up to s3://BUCKET/PREFIX or file:///DIRECTORY\n"
           "  --region NAME        the region of that target\n"
@@ -140,6 +141,7 @@ static int parse_options(int argc, char **argv, struct plan *plan)
     static const struct option options[] = {{"name", required_argument, NULL, 'c'},
                                             {"node", required_argument, NULL, 'n'},
                                             {"out", required_argument, NULL, 'd'},
+                                            {"service", required_argument, NULL, 's'},
                                             {"ipv6", no_argument, NULL, '6'},
                                             {"backup", required_argument, NULL, 'b'},
                                             {"region", required_argument, NULL, 'r'},
@@ -154,6 +156,8 @@ static int parse_options(int argc, char **argv, struct plan *plan)
             plan->name = optarg;
         } else if (option == 'd') {
             plan->out = optarg;
+        } else if (option == 's') {
+            plan->service = optarg;
         } else if (option == '6') {
             plan->ipv6 = true;
         } else if (option == 'b') {
@@ -172,6 +176,10 @@ static int parse_options(int argc, char **argv, struct plan *plan)
         } else {
             return EXIT_USAGE;
         }
+    }
+    if (plan->service != NULL &&
+        (*plan->service == 0 || plan->service[strspn(plan->service, "." LABEL)] != 0)) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL, "--service: not a DNS name");
     }
     if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
         return output_failure(COMMAND, EXIT_USAGE, NULL,

@@ -54,8 +54,9 @@ static bool succeeded(int result, const char *path, struct sr_err *err)
     return result == 0 || sr_err_errno(err, SR_IO, errno, "%s", path) == SR_OK;
 }
 
-/* Make @stem.crt and @stem.key. @ca is the stem of the signer, or "". @host is for nodes. */
-static bool certify(const char *stem, const char *name, const char *ca, const char *host,
+/* Make @stem.crt and @stem.key. @ca is the stem of the signer, or "". A node has @hosts, up to a
+ * NULL. */
+static bool certify(const char *stem, const char *name, const char *ca, const char *const *hosts,
                     struct sr_err *err)
 {
     struct path certificate = join(ca, ".crt");
@@ -66,10 +67,13 @@ static bool certify(const char *stem, const char *name, const char *ca, const ch
                                              .days = *ca ? LEAF_DAYS : CA_DAYS,
                                              .ca_certificate = certificate.text,
                                              .ca_key = key.text};
-    if (host != NULL) {
-        struct in_addr address;
+    if (hosts != NULL) {
         request.kind = SR_CERTIFICATE_NODE;
         request.dns_names[request.dns_count++] = name;
+    }
+    for (; hosts != NULL && *hosts != NULL; hosts++) {
+        const char *host = *hosts;
+        struct in_addr address;
         if (strchr(host, ':') != NULL || inet_pton(AF_INET, host, &address) == 1) {
             request.addresses[request.address_count++] = host;
         } else {
@@ -170,6 +174,7 @@ static bool write_credentials(const struct plan *plan, struct sr_err *err)
 static bool write_node(const struct plan *plan, const struct machine *node, struct sr_err *err)
 {
     const char *name = node->name;
+    const char *const hosts[] = {node->host, plan->service, NULL};
     return succeeded(mkdir(name, 0700), name, err) &&
            succeeded(mkdir(join(name, "/tls").text, 0700), name, err) &&
            succeeded(link("operator/ca.crt", join(name, "/tls/ca.crt").text), name, err) &&
@@ -179,7 +184,7 @@ static bool write_node(const struct plan *plan, const struct machine *node, stru
            (plan->credentials == NULL ||
             succeeded(link("backup.credentials", join(name, "/backup.credentials").text), name,
                       err)) &&
-           certify(join(name, "/tls/node").text, name, "operator/ca", node->host, err) &&
+           certify(join(name, "/tls/node").text, name, "operator/ca", hosts, err) &&
            keygen_master(join(name, "/master.key").text, err) == SR_OK &&
            write_configuration(plan, name, err);
 }

@@ -21,6 +21,7 @@ struct plan {
     struct machine nodes[NODES_MAX];
     size_t count;
     bool ipv6;
+    const char *service;                                  /* a DNS name for all nodes, or NULL */
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
 };
 

@@ -83,6 +83,8 @@ static unsigned readyz_page(const struct sr_admin *admin, struct MHD_Connection 
 {
     struct sr_err err = {0};
     struct sr_health health = sr_admin_health(&admin->options, &err);
+    health.is_behind =
+        has_query(connection, "voter", "true") && !sr_admin_is_current_voter(&admin->options);
     unsigned status = sr_health_readyz(&health, is_verbose(connection), page);
     if (is_verbose(connection)) {
         put_certificates(admin, page);
@@ -218,7 +220,9 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     *body_size = 0;
     sr_visitors_answer(connection);
     const struct sr_admin *admin = arg;
-    if (!is_let_in(admin, connection)) {
+    bool is_stranger = !is_let_in(admin, connection);
+    bool is_probe = strcmp(path, "/livez") == 0 || strcmp(path, "/readyz") == 0;
+    if (is_stranger && !(is_probe && admin->options.open_probes)) {
         return answer_text(connection, MHD_HTTP_FORBIDDEN,
                            "a client certificate of the CA in admin.tls.ca is required\n");
     }
@@ -231,6 +235,9 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     }
     struct sr_buf page = {0};
     unsigned status = route->make(admin, connection, &page);
+    if (is_stranger) {
+        sr_buf_clear(&page);
+    }
     enum MHD_Result result = answer_page(connection, status, route->type, admin->policy, &page);
     sr_buf_close(&page);
     return result;
@@ -249,7 +256,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **s
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
     if (info != NULL) {
-        sr_admin_tls_require(info->tls_session);
+        sr_admin_tls_ask(info->tls_session, admin->options.open_probes);
     }
 }
 

@@ -22,6 +22,7 @@ struct sr_admin;
 struct sr_admin_options {
     const char *listen;
     const struct sr_tls_files *tls; /* NULL: plain HTTP */
+    bool open_probes; /* /livez and /readyz tell their status code without a certificate */
     const char *node_name;
     const char *zone;
     const char *cluster_name;

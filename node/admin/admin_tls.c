@@ -126,9 +126,10 @@ void sr_admin_tls_close(struct sr_admin_tls *tls)
     *tls = (struct sr_admin_tls){0};
 }
 
-void sr_admin_tls_require(gnutls_session_t session)
+void sr_admin_tls_ask(gnutls_session_t session, bool is_optional)
 {
-    gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUIRE);
+    gnutls_certificate_server_set_request(session,
+                                          is_optional ? GNUTLS_CERT_REQUEST : GNUTLS_CERT_REQUIRE);
 }
 
 bool sr_admin_tls_is_trusted(gnutls_session_t session)

@@ -31,8 +31,8 @@ int sr_admin_tls_read(const struct sr_tls_files *files, struct sr_admin_tls *ret
 int sr_admin_tls_check(const struct sr_admin_tls *tls, struct sr_err *err);
 void sr_admin_tls_close(struct sr_admin_tls *tls);
 
-/* Before the handshake: demand a client certificate. */
-void sr_admin_tls_require(gnutls_session_t session);
+/* Before the handshake: ask for a client certificate. It fails without one, unless @is_optional. */
+void sr_admin_tls_ask(gnutls_session_t session, bool is_optional);
 /* After the handshake: whether the CA signed the client's certificate, it is valid now, and it is
  * meant for clients. */
 bool sr_admin_tls_is_trusted(gnutls_session_t session);

@@ -83,9 +83,13 @@ static void list_ready_checks(const struct sr_health *health, struct check ret[R
 
 unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct sr_buf *page)
 {
-    struct check checks[READY_CHECKS];
+    struct check checks[READY_CHECKS + 1];
+    size_t count = READY_CHECKS;
     list_ready_checks(health, checks);
-    return put_checks(checks, READY_CHECKS, verbose, page);
+    if (health->is_behind) {
+        checks[count++] = (struct check){"voter", "it does not vote, or has not caught up"};
+    }
+    return put_checks(checks, count, verbose, page);
 }
 
 static bool is_corrupt(const struct sr_health *health)

@@ -16,6 +16,7 @@ struct sr_health {
     const char *store_text; /* that error's own text; "" without one */
     bool has_leader;
     bool is_learner;
+    bool is_behind; /* it is no voter that has caught up; set only if the probe asks */
     bool has_space;
     bool log_full;
     uint64_t disk_waits_ms; /* how long the disk has not answered a write; 0: none waits */

@@ -69,6 +69,16 @@ const char *sr_admin_role_name(const struct sr_member_progress *progress)
     return names[progress->role];
 }
 
+bool sr_admin_is_current_voter(const struct sr_admin_options *node)
+{
+    struct sr_admin_members view = {0};
+    view.progress_count =
+        sr_consensus_progress(node->consensus, view.progress, &view.progress_age_ms);
+    const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
+    return own != NULL && view.progress_age_ms <= PROGRESS_AGE_MAX_MS &&
+           own->role == SR_ROLE_VOTER && own->caught_up && !own->set_back;
+}
+
 struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_err *err)
 {
     struct sr_consensus_info info;

@@ -33,6 +33,9 @@ uint64_t sr_admin_lag(const struct sr_admin_members *view,
 /* "none", "learner" or "voter"; "unknown" if @progress is NULL. */
 const char *sr_admin_role_name(const struct sr_member_progress *progress);
 
+/* Whether the leader has lately told that this node votes and has caught up. */
+bool sr_admin_is_current_voter(const struct sr_admin_options *node);
+
 /* The facts for the pages of probes. @err keeps the text of a failure of the store, to which the
  * result points. */
 struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_err *err);

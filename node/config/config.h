@@ -78,6 +78,7 @@ struct sr_config {
     struct {
         char *listen;
         struct sr_config_tls *tls; /* NULL: plain HTTP, on a loopback address only */
+        bool open_probes;
     } admin;
     struct {
         uint64_t map_bytes;

@@ -107,7 +107,8 @@ static const cyaml_schema_field_t peer_fields[] = {
 
 static const cyaml_schema_field_t admin_fields[] = {
     CYAML_FIELD_STRING_PTR("listen", OPTIONAL, ADMIN, listen, 1, TEXT_MAX),
-    CYAML_FIELD_MAPPING_PTR("tls", OPTIONAL, ADMIN, tls, tls_fields), CYAML_FIELD_END};
+    CYAML_FIELD_MAPPING_PTR("tls", OPTIONAL, ADMIN, tls, tls_fields),
+    FIELD_BOOL(ADMIN, open_probes), CYAML_FIELD_END};
 
 static const cyaml_schema_field_t storage_fields[] = {
     CYAML_FIELD_UINT("map_bytes", IF_GIVEN, STORAGE, map_bytes),
