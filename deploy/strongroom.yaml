@@ -10,10 +10,31 @@ name: n1
 data_dir: /var/lib/strongroom
 
 # The master key (KEK) that wraps the node's keyring: 32 bytes, or 64 hexadecimal digits as
-# `strongroom keygen` writes them. Required. As with all secrets here, only its owner may be able to
+# `strongroom keygen` writes them. As with all secrets here, only its owner may be able to
 # read it, or root and the group that root gave it to, as Kubernetes mounts secrets (mode 0440);
 # otherwise the node refuses to start. Without this file nothing in data_dir can ever be read again.
 kek_file: /etc/strongroom/kek
+# Or a command for /bin/sh that prints the key within 30 s, such as the client of a KMS:
+# kek_command: /usr/share/strongroom/master-key/aws-kms open /etc/strongroom/master.wrapped
+# Or a credential that systemd gives to the unit:
+# kek_credential: master.key
+# Exactly one of the three is required. While the key changes, the source gives the new key in the
+# first line and the old one in the second: docs/operations/keys.md.
+
+# When keys change by themselves; 0: never. `strongroom key` changes them at any time.
+keys:
+  # A node cannot make a master key. After a year it asks the source each hour for a new one, and
+  # reports the key as overdue until it gets one.
+  master_age_ms: 31536000000
+  # A data key seals for a year, or so many records and log frames. Each node takes up to a tenth
+  # off both, so that not all begin at once.
+  data_age_ms: 31536000000
+  data_uses: 4294967296
+  # The archive secret seals and signs for a year, or so many backups. The leader's settings count.
+  archive_age_ms: 31536000000
+  archive_uses: 100000000
+  # How fast the state is copied under a new data key.
+  reseal_bytes_per_second: 8388608
 
 # The cluster: the same on all nodes, in any order. Cluster and member ids are derived from these
 # names, so that no node can be started against another cluster's data by mistake. Names and zones

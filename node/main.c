@@ -327,8 +327,6 @@ int main(int argc, char **argv)
         sr_log_last_words(text, (size_t)size);
         return EXIT_CONFIG;
     }
-    char *kek_file = config->kek_file;
-    config->kek_file = sr_systemd_master_key(kek_file);
     if (arguments.check) {
         int found = sr_preflight(config);
         code = sr_clock_check(config) && found == 0 ? EXIT_STOPPED : EXIT_CONFIG;
@@ -344,7 +342,6 @@ int main(int argc, char **argv)
         data_dir = NULL;
         sr_log_finish();
     }
-    config->kek_file = kek_file;
     sr_config_free(config);
     return code;
 }

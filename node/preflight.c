@@ -94,22 +94,24 @@ static int check_directory(struct sr_config *config, struct sr_err *err)
 static int check_data(struct sr_config *config)
 {
     struct sr_err err = {0};
-    uint8_t *kek = NULL;
+    struct sr_kek_source source = sr_config_kek(config);
+    struct sr_keks *keks = NULL;
     int status = check_directory(config, &err);
     int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report("data_dir", err.text);
     uint64_t cluster = config->cluster.id;
     uint64_t member = sr_config_self(config)->id;
-    if (sr_kek_read(config->kek_file, &kek, &err) != SR_OK) {
-        return found + report("kek_file", err.text);
+    if (sr_keks_get(&source, NULL, &keks, &err) != SR_OK) {
+        return found + report("master key", err.text);
     }
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
     struct sr_keyring *keyring = NULL;
-    if (status == SR_OK && sr_keyring_open(path, kek, cluster, member, &keyring, &err) != SR_OK) {
-        found += report("kek_file", err.text);
+    if (status == SR_OK &&
+        sr_keyring_unlock(path, keks, cluster, member, &keyring, &err) != SR_OK) {
+        found += report(sr_kek_setting(&source), err.text);
     }
     sr_keyring_close(keyring);
-    sr_secret_free(kek, SR_KEY_BYTES);
+    sr_keks_free(keks);
     return found;
 }
 

@@ -4,7 +4,6 @@
  */
 #include "node/systemd.h"
 
-#include <limits.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -74,15 +73,4 @@ void sr_systemd_start(void)
     watchdog_us = watchdog == NULL ? 0 : strtoull(watchdog, NULL, 10);
 
     sr_thread_start_detached("sr-systemd", keep_alive);
-}
-
-char *sr_systemd_master_key(char *kek_file)
-{
-    static char path[PATH_MAX];
-    const char *dir = getenv("CREDENTIALS_DIRECTORY");
-    if (dir == NULL || strcmp(kek_file, "/etc/strongroom/master.key") != 0) {
-        return kek_file;
-    }
-    (void)snprintf(path, sizeof(path), "%s/master.key", dir);
-    return access(path, F_OK) == 0 ? path : kek_file;
 }

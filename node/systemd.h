@@ -12,7 +12,5 @@ void sr_systemd_start(void);
 void sr_systemd_ready(void);
 /* Send @message, in the form of sd_notify(3). */
 void sr_systemd_notify(const char *message);
-/* The path of the credential that stands for @kek_file, in static memory; or else @kek_file. */
-char *sr_systemd_master_key(char *kek_file);
 
 #endif

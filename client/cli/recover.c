@@ -26,7 +26,7 @@ struct recover {
     const char *config_path;
     struct sr_config *config;
     char *dirs[SR_MEMBERS_MAX];
-    char *kek_files[SR_MEMBERS_MAX];
+    struct sr_kek_source keks[SR_MEMBERS_MAX];
     struct sr_survivor survivors[SR_MEMBERS_MAX];
     size_t named;  /* how many survivors the command line names */
     size_t opened; /* how many of them must be closed */
@@ -48,7 +48,8 @@ static void print_help(void)
          "  --config FILE            the configuration of the new node. Its data_dir must not\n"
          "                           exist, and needs room for a copy of each survivor beside it\n"
          "  --survivor DIR=KEK_FILE  the data directory of a member of the old cluster, and its\n"
-         "                           master key. Name all that are left\n"
+         "                           master key. Name all that are left. DIR=command:TEXT\n"
+         "                           takes the key from a command, as kek_command does\n"
          "  --report                 only print what they have\n"
          "  --i-know-they-are-gone   go on although a member of the old cluster seems to be\n"
          "                           alive. If one is, there will be two clusters with different\n"
@@ -115,7 +116,7 @@ static int open_survivors(struct recover *recover)
         char copy[PATH_MAX + 32];
         snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->place.work, i);
         recover->opened = i + 1; /* it must be closed even if it cannot be opened */
-        int status = sr_survivor_open(recover->dirs[i], recover->kek_files[i], copy,
+        int status = sr_survivor_open(recover->dirs[i], recover->keks[i], copy,
                                       &recover->survivors[i], &recover->err);
         if (status != SR_OK) {
             return status;
@@ -214,7 +215,9 @@ static int recover_cluster(struct recover *recover)
 
 static int add_survivor(struct recover *recover, char *text)
 {
-    char *equals = strrchr(text, '=');
+    static const char mark[] = "=command:";
+    char *command = strstr(text, mark);
+    char *equals = command != NULL ? command : strrchr(text, '=');
     if (equals == NULL || equals == text || equals[1] == '\0') {
         fprintf(stderr, "strongroom recover: --survivor %s: this must be DIR=KEK_FILE\n", text);
         return EXIT_USAGE;
@@ -225,7 +228,9 @@ static int add_survivor(struct recover *recover, char *text)
     }
     *equals = '\0';
     recover->dirs[recover->named] = text;
-    recover->kek_files[recover->named++] = equals + 1;
+    recover->keks[recover->named++] =
+        command != NULL ? (struct sr_kek_source){.command = command + strlen(mark)}
+                        : (struct sr_kek_source){.file = equals + 1};
     return EXIT_DONE;
 }
 

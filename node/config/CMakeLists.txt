@@ -2,4 +2,4 @@
 pkg_check_modules(libyaml REQUIRED IMPORTED_TARGET yaml-0.1)
 strongroom_library(sr_config
     SOURCES complaint.c config.c numbers.c offsite.c redact.c schema.c source.c validate.c
-    LINK sr_base sr_proto sr_target PkgConfig::libcyaml PkgConfig::libyaml PkgConfig::openssl)
+    LINK sr_keys sr_base sr_proto sr_target PkgConfig::libcyaml PkgConfig::libyaml PkgConfig::openssl)

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "node/config/offsite.h"
 #include "proto/limits.h"
+#include "storage/keys/kek.h"
 
 struct sr_config_tls {
     char *certificate;
@@ -33,7 +34,17 @@ struct sr_config_member {
 struct sr_config {
     char *name; /* this node's own; one of cluster.members has it */
     char *data_dir;
-    char *kek_file;
+    char *kek_file; /* exactly one of these three is not NULL: see sr_config_kek */
+    char *kek_command;
+    char *kek_credential;
+    struct { /* when keys change by themselves; 0: never */
+        uint64_t master_age_ms;
+        uint64_t data_age_ms;
+        uint64_t data_uses;
+        uint64_t archive_age_ms;
+        uint64_t archive_uses;
+        uint64_t reseal_bytes_per_second;
+    } keys;
     struct {
         char *name;
         struct sr_config_member *members;
@@ -124,6 +135,8 @@ void sr_config_set_members(struct sr_config *config, struct sr_config_member *me
                            unsigned count);
 /* How many client loops to run: client.loops, or one for two cores when that is 0; at most @max. */
 unsigned sr_config_client_loops(const struct sr_config *config, unsigned max);
+/* Where the master key comes from. The texts belong to @config. */
+struct sr_kek_source sr_config_kek(const struct sr_config *config);
 /* This node's own entry. */
 const struct sr_config_member *sr_config_self(const struct sr_config *config);
 

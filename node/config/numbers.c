@@ -18,6 +18,7 @@
 #define MIB (1024 * KIB)
 #define GIB (1024 * MIB)
 #define TIB (1024 * GIB)
+#define DAY UINT64_C(86400000)
 
 struct number {
     const char *path;
@@ -35,6 +36,12 @@ struct number {
 /* clang-format on */
 
 static const struct number numbers[] = {
+    NUMBER(keys.master_age_ms, 0, 36500 * DAY, 365 * DAY),
+    NUMBER(keys.data_age_ms, 0, 36500 * DAY, 365 * DAY),
+    NUMBER(keys.data_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32),
+    NUMBER(keys.archive_age_ms, 0, 36500 * DAY, 365 * DAY),
+    NUMBER(keys.archive_uses, 0, UINT64_C(1) << 50, 100000000),
+    NUMBER(keys.reseal_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB),
     NUMBER(cluster.zones_min, 1, 4, 1),
     NUMBER(cluster.replica_check_ms, 1000, 86400000, 60000),
     NUMBER(cluster.feature_level, 1, SR_FEATURE_LEVEL, SR_FEATURE_LEVEL),

@@ -12,6 +12,7 @@
 #include "storage/keys/archive_key.h" /* SR_RECOVERY_KEYS_MAX */
 
 /* The unnamed structs inside struct sr_config. */
+#define KEYS      __typeof__(((struct sr_config *)0)->keys)
 #define CLUSTER   __typeof__(((struct sr_config *)0)->cluster)
 #define CLIENT    __typeof__(((struct sr_config *)0)->client)
 #define PEER      __typeof__(((struct sr_config *)0)->peer)
@@ -62,6 +63,15 @@ static const cyaml_schema_field_t join_fields[] = {
     CYAML_FIELD_SEQUENCE("peers", REQUIRED, struct sr_config_join, peers, &url_value, 1,
                          SR_MEMBERS_MAX),
     CYAML_FIELD_STRING_PTR("token_file", OPTIONAL, struct sr_config_join, token_file, 1, TEXT_MAX),
+    CYAML_FIELD_END};
+
+static const cyaml_schema_field_t keys_fields[] = {
+    CYAML_FIELD_UINT("master_age_ms", IF_GIVEN, KEYS, master_age_ms),
+    CYAML_FIELD_UINT("data_age_ms", IF_GIVEN, KEYS, data_age_ms),
+    CYAML_FIELD_UINT("data_uses", IF_GIVEN, KEYS, data_uses),
+    CYAML_FIELD_UINT("archive_age_ms", IF_GIVEN, KEYS, archive_age_ms),
+    CYAML_FIELD_UINT("archive_uses", IF_GIVEN, KEYS, archive_uses),
+    CYAML_FIELD_UINT("reseal_bytes_per_second", IF_GIVEN, KEYS, reseal_bytes_per_second),
     CYAML_FIELD_END};
 
 static const cyaml_schema_field_t cluster_fields[] = {
@@ -218,7 +228,11 @@ static const cyaml_schema_field_t offsite_fields[] = {
 static const cyaml_schema_field_t config_fields[] = {
     CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config, name, 1, TEXT_MAX),
     CYAML_FIELD_STRING_PTR("data_dir", REQUIRED, struct sr_config, data_dir, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("kek_file", REQUIRED, struct sr_config, kek_file, 1, TEXT_MAX),
+    CYAML_FIELD_STRING_PTR("kek_file", OPTIONAL, struct sr_config, kek_file, 1, TEXT_MAX),
+    CYAML_FIELD_STRING_PTR("kek_command", OPTIONAL, struct sr_config, kek_command, 1, TEXT_MAX),
+    CYAML_FIELD_STRING_PTR("kek_credential", OPTIONAL, struct sr_config, kek_credential, 1,
+                           TEXT_MAX),
+    CYAML_FIELD_MAPPING("keys", IF_GIVEN, struct sr_config, keys, keys_fields),
     CYAML_FIELD_MAPPING("cluster", CYAML_FLAG_DEFAULT, struct sr_config, cluster, cluster_fields),
     CYAML_FIELD_MAPPING("client", CYAML_FLAG_DEFAULT, struct sr_config, client, client_fields),
     CYAML_FIELD_MAPPING("peer", CYAML_FLAG_DEFAULT, struct sr_config, peer, peer_fields),

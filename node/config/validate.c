@@ -74,6 +74,22 @@ static int check_path(const struct sr_config_source *source, const char *path, c
     return text[0] == '/' ? SR_OK : sr_config_refuse(source, err, path, "must be an absolute path");
 }
 
+static int check_kek(const struct sr_config_source *source, const struct sr_config *config,
+                     struct sr_err *err)
+{
+    struct sr_kek_source kek = sr_config_kek(config);
+    int given = (kek.file != NULL) + (kek.command != NULL) + (kek.credential != NULL);
+    if (given != 1) {
+        return sr_config_refuse(source, err, sr_kek_setting(&kek),
+                                "%s one of kek_file, kek_command and kek_credential",
+                                given == 0 ? "missing: give" : "give only");
+    }
+    if (kek.credential != NULL && strchr(kek.credential, '/') != NULL) {
+        return sr_config_refuse(source, err, "kek_credential", "must be a name, not a path");
+    }
+    return kek.file == NULL ? SR_OK : check_path(source, "kek_file", kek.file, err);
+}
+
 static int check_tls(const struct sr_config_source *source, const char *section,
                      const struct sr_config_tls *tls, struct sr_err *err)
 {
@@ -246,8 +262,7 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
                        struct sr_err *err)
 {
     if (check_name(source, "name", config->name, err) ||
-        check_path(source, "data_dir", config->data_dir, err) ||
-        check_path(source, "kek_file", config->kek_file, err) ||
+        check_path(source, "data_dir", config->data_dir, err) || check_kek(source, config, err) ||
         check_cluster(source, config, err) || check_ports(source, config, err) ||
         check_places(source, config, err)) {
         return SR_INVALID;

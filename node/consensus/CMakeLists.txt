@@ -4,7 +4,7 @@ strongroom_library(sr_applier
     SOURCES answer.c applier.c
     LINK sr_state)
 strongroom_library(sr_consensus
-    SOURCES consensus.c hashes.c links.c loop.c record.c unapplied.c env.c writer.c
+    SOURCES consensus.c forget.c hashes.c links.c loop.c record.c unapplied.c env.c writer.c
     LINK sr_consensus_core sr_peer sr_applier)
 # Its use of consensus is through headers: the daemon brings it.
 strongroom_library(sr_proposer

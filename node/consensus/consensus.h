@@ -93,6 +93,15 @@ void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member);
 /* Write the state to the disk now, up to @index, which has been applied. Otherwise that happens
  * within SR_FLUSH_INTERVAL_MS. Does not wait: sr_store_durable_index tells. */
 void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index);
+/* Let this node's log forget all entries up to @index, on disk and in libraft's memory. That takes
+ * some seconds after @index is applied, also on an idle cluster. It takes longer while the log is
+ * held: for a member that fetches a snapshot, or by sr_consensus_hold. A member that is down and
+ * lacks these entries will need a snapshot. Returns whether they are forgotten: ask until they are,
+ * and again after a start. Needs feature level 2. Does not block. Any thread. */
+bool sr_consensus_forget(struct sr_consensus *consensus, uint64_t index);
+/* From the next tick on, keep the entries from @index on on disk. 0: no longer. There is one such
+ * hold. Any thread. */
+void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index);
 /* Stop everything in order, the applier too, and free it. Blocks. */
 void sr_consensus_stop(struct sr_consensus *consensus);
 

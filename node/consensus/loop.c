@@ -93,6 +93,7 @@ static void on_tick(uv_timer_t *tick)
     sr_pulse_beat();
     sr_core_state_full(consensus->core, sr_applier_lacks_space(consensus->applier));
     take_snapshot_progress(consensus);
+    sr_consensus_forget_tick(consensus);
     sr_core_tick(consensus->core);
 }
 

@@ -51,6 +51,16 @@ struct sr_consensus_hashes {
     bool own_waits;
 };
 
+/* See forget.c. What is not atomic belongs to the loop. */
+struct sr_consensus_forgetting {
+    _Atomic uint64_t wanted;
+    _Atomic uint64_t done;
+    _Atomic uint64_t hold;
+    uint64_t index; /* of the round that runs; none does if that is done */
+    uint64_t since_ms;
+    uint64_t entry_after_ms; /* no entry is proposed before */
+};
+
 struct sr_consensus {
     struct sr_consensus_options options; /* without members */
     struct sr_consensus_metrics metrics;
@@ -59,6 +69,7 @@ struct sr_consensus {
     struct sr_applier *applier;
     struct sr_writer *writer;
     struct sr_consensus_record record;
+    struct sr_consensus_forgetting forgetting;
 
     uv_loop_t loop;
     uv_thread_t thread;
@@ -136,6 +147,9 @@ void sr_consensus_record_learn(struct sr_consensus *consensus,
 
 /* unapplied.c: call sr_consensus_record_learn for each member in the log beyond the state. */
 void sr_consensus_unapplied_read(struct sr_consensus *consensus);
+
+/* forget.c, on the loop */
+void sr_consensus_forget_tick(struct sr_consensus *consensus);
 
 /* hashes.c, on the loop */
 void sr_consensus_hashes_received(struct sr_consensus *consensus, uint64_t member,

@@ -20,7 +20,6 @@
 #include "base/crc32.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/secret.h"
 #include "node/datadir/lock.h"
 
 /* The value of the field "removed". The first versions wrote 1, even if only one other member had
@@ -254,28 +253,28 @@ static int inspect(struct sr_datadir *dir, struct sr_err *err)
     return status == SR_OK ? check_parts(dir, err) : status;
 }
 
-static int open_keyring(struct sr_datadir *dir, const char *kek_file, struct sr_err *err)
+static int open_keyring(struct sr_datadir *dir, struct sr_kek_source source, struct sr_err *err)
 {
     char path[PATH_MAX];
-    uint8_t *kek = NULL;
+    struct sr_keks *keks = NULL;
     int status = join_path(path, dir->path, "keyring", err);
     if (status != SR_OK) {
         return status;
     }
-    status = sr_kek_read(kek_file, &kek, err);
+    status = sr_keks_get(&source, NULL, &keks, err);
     if (status != SR_OK) {
-        return sr_err_prefix(err, "kek_file");
+        return status;
     }
     status = inspect(dir, err);
     if (status == SR_NOT_FOUND) {
-        status = bootstrap(dir, path, kek, err);
+        status = bootstrap(dir, path, keks->keys[0], err);
     } else if (status == SR_OK) {
         status = complete_format(dir, err);
     }
     if (status == SR_OK) {
-        status = sr_keyring_open(path, kek, dir->cluster_id, dir->member_id, &dir->keyring, err);
+        status = sr_keyring_unlock(path, keks, dir->cluster_id, dir->member_id, &dir->keyring, err);
     }
-    sr_secret_free(kek, SR_KEY_BYTES);
+    sr_keks_free(keks);
     return status;
 }
 
@@ -305,7 +304,7 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
         (status = sr_datadir_lock(dir.path, &dir.lock_fd, err)) != SR_OK ||
         (status = make_dir(dir.log_path, err)) != SR_OK ||
         (status = make_dir(dir.state_path, err)) != SR_OK ||
-        (status = open_keyring(&dir, config->kek_file, err)) != SR_OK) {
+        (status = open_keyring(&dir, sr_config_kek(config), err)) != SR_OK) {
         sr_datadir_close(&dir);
         return status;
     }

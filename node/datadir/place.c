@@ -104,7 +104,7 @@ static void find_owner(struct sr_place *place, const char *kek_file)
     place->owner = geteuid();
     place->group = getegid();
     place->mode = is_there ? info.st_mode & 07777 : 0700;
-    if (is_there || stat(kek_file, &info) == 0) {
+    if (is_there || (kek_file != NULL && stat(kek_file, &info) == 0)) {
         place->owner = info.st_uid;
         place->group = info.st_gid;
     }
@@ -344,9 +344,9 @@ void sr_place_act_as_owner(const char *data_dir, const char *kek_file)
 {
     struct stat dir;
     struct stat key;
-    if (geteuid() == 0 && stat(data_dir, &dir) == 0 && stat(kek_file, &key) == 0 &&
-        dir.st_uid == key.st_uid && dir.st_uid != 0 && setgroups(0, NULL) == 0 &&
-        setegid(dir.st_gid) == 0) {
+    if (geteuid() == 0 && stat(data_dir, &dir) == 0 && kek_file != NULL &&
+        stat(kek_file, &key) == 0 && dir.st_uid == key.st_uid && dir.st_uid != 0 &&
+        setgroups(0, NULL) == 0 && setegid(dir.st_gid) == 0) {
         (void)!seteuid(dir.st_uid); /* if it fails, root goes on as root */
     }
 }

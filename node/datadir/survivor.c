@@ -15,7 +15,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/secret.h"
 #include "base/tree.h"
 #include "node/datadir/datadir.h"
 #include "proto/batch.h"
@@ -55,16 +54,16 @@ static int take_lock(struct sr_survivor *survivor, struct sr_err *err)
 static int open_keyring(struct sr_survivor *survivor, struct sr_err *err)
 {
     char path[PATH_MAX];
-    uint8_t *kek = NULL;
+    struct sr_keks *keks = NULL;
     int status = join_path(path, survivor->copy, "keyring", err);
     if (status == SR_OK) {
-        status = sr_kek_read(survivor->kek_file, &kek, err);
+        status = sr_keks_get(&survivor->kek, NULL, &keks, err);
     }
     if (status == SR_OK) {
-        status = sr_keyring_open(path, kek, survivor->cluster_id, survivor->member_id,
-                                 &survivor->keyring, err);
+        status = sr_keyring_unlock(path, keks, survivor->cluster_id, survivor->member_id,
+                                   &survivor->keyring, err);
     }
-    sr_secret_free(kek, SR_KEY_BYTES);
+    sr_keks_free(keks);
     return status;
 }
 
@@ -156,10 +155,10 @@ static int look_at_log(struct sr_survivor *survivor, struct sr_err *err)
 }
 
 /* @copy is NULL: open it in place. */
-static int open_survivor(const char *dir, const char *kek_file, const char *copy,
+static int open_survivor(const char *dir, struct sr_kek_source kek, const char *copy,
                          struct sr_survivor *ret, struct sr_err *err)
 {
-    *ret = (struct sr_survivor){.dir = dir, .kek_file = kek_file, .lock_fd = -1};
+    *ret = (struct sr_survivor){.dir = dir, .kek = kek, .lock_fd = -1};
     int size = snprintf(ret->copy, sizeof(ret->copy), "%s", copy == NULL ? dir : copy);
     int status =
         size < (int)sizeof(ret->copy) ? SR_OK : sr_err_set(err, SR_INVALID, "too long a path");
@@ -184,16 +183,16 @@ static int open_survivor(const char *dir, const char *kek_file, const char *copy
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", dir);
 }
 
-int sr_survivor_open(const char *dir, const char *kek_file, const char *copy,
+int sr_survivor_open(const char *dir, struct sr_kek_source kek, const char *copy,
                      struct sr_survivor *ret, struct sr_err *err)
 {
-    return open_survivor(dir, kek_file, copy, ret, err);
+    return open_survivor(dir, kek, copy, ret, err);
 }
 
-int sr_survivor_open_in_place(const char *dir, const char *kek_file, struct sr_survivor *ret,
+int sr_survivor_open_in_place(const char *dir, struct sr_kek_source kek, struct sr_survivor *ret,
                               struct sr_err *err)
 {
-    return open_survivor(dir, kek_file, NULL, ret, err);
+    return open_survivor(dir, kek, NULL, ret, err);
 }
 
 void sr_survivor_close(struct sr_survivor *survivor)

@@ -3,18 +3,28 @@
  * Reading the operator's master key (KEK). The file may be a symbolic link, as Kubernetes mounts
  * secrets that way. The checks apply to the file behind the link.
  */
+#include "storage/keys/kek.h"
+
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/secret.h"
-#include "storage/keys/keyring.h"
+#include "base/shell.h"
 
-#define KEK_HEX_BYTES  ((size_t)2 * SR_KEY_BYTES)
-#define KEK_FILE_BYTES (KEK_HEX_BYTES + 2) /* 64 hexadecimal digits and "\n" or "\r\n" */
+#define KEK_HEX_BYTES ((size_t)2 * SR_KEY_BYTES)
+#define TEXT_BYTES    1024
+#define EXPECTED      "expected 32 bytes or 64 hexadecimal digits, or up to 4 lines of such digits"
+
+/* Only root can read this file. deploy/strongroom.service hands it over as a credential. */
+#define PACKAGED_FILE       "/etc/strongroom/master.key"
+#define PACKAGED_CREDENTIAL "master.key"
 
 static int hex_digit(uint8_t c)
 {
@@ -30,28 +40,34 @@ static int hex_digit(uint8_t c)
     return -1;
 }
 
-/* Whether the @size bytes of @text are a key. */
-static int parse_kek(const uint8_t *text, size_t size, uint8_t kek[SR_KEY_BYTES])
+static bool parse_digits(const uint8_t *text, uint8_t kek[SR_KEY_BYTES])
 {
-    if (size == SR_KEY_BYTES) {
-        memcpy(kek, text, SR_KEY_BYTES);
-        return 1;
-    }
-    while (size > KEK_HEX_BYTES && (text[size - 1] == '\n' || text[size - 1] == '\r')) {
-        size--;
-    }
-    if (size != KEK_HEX_BYTES) {
-        return 0;
-    }
     for (size_t i = 0; i < SR_KEY_BYTES; i++) {
         int high = hex_digit(text[2 * i]);
         int low = hex_digit(text[2 * i + 1]);
         if (high < 0 || low < 0) {
-            return 0;
+            return false;
         }
         kek[i] = (uint8_t)(high << 4 | low);
     }
-    return 1;
+    return true;
+}
+
+/* Whether the @size bytes of @text are keys. A zero follows them. */
+static bool parse_keks(const char *text, size_t size, struct sr_keks *keks)
+{
+    if (size == SR_KEY_BYTES) {
+        memcpy(keks->keys[keks->count++], text, SR_KEY_BYTES);
+        return true;
+    }
+    for (size_t at = 0; at < size; at += strspn(text + at, "\r\n")) {
+        if (keks->count == SR_KEKS_MAX || strcspn(text + at, "\r\n") != KEK_HEX_BYTES ||
+            !parse_digits((const uint8_t *)text + at, keks->keys[keks->count++])) {
+            return false;
+        }
+        at += KEK_HEX_BYTES;
+    }
+    return keks->count > 0 && size < TEXT_BYTES;
 }
 
 static int check_file(const char *path, int fd, struct sr_err *err)
@@ -71,12 +87,8 @@ static int check_file(const char *path, int fd, struct sr_err *err)
     return SR_OK;
 }
 
-int sr_kek_read(const char *path, uint8_t **ret_kek, struct sr_err *err)
+static int from_file(const char *path, char *text, struct sr_keks *keks, struct sr_err *err)
 {
-    uint8_t *text = NULL;
-    uint8_t *kek = NULL;
-    int64_t size;
-
     /* O_NONBLOCK: opening a named pipe must not hang. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) {
@@ -84,26 +96,77 @@ int sr_kek_read(const char *path, uint8_t **ret_kek, struct sr_err *err)
         return sr_err_errno(err, status, errno, "key file %s", path);
     }
     int status = check_file(path, fd, err);
-    if (status != SR_OK) {
-        goto out;
+    if (status == SR_OK) {
+        int64_t size = sr_file_pread(fd, text, TEXT_BYTES, 0);
+        if (size < 0) {
+            status = sr_err_errno(err, SR_IO, (int)-size, "key file %s", path);
+        } else if (!parse_keks(text, (size_t)size, keks)) {
+            status = sr_err_set(err, SR_KEY, "key file %s: " EXPECTED, path);
+        }
     }
-    text = sr_secret_alloc(KEK_FILE_BYTES + 1);
-    size = sr_file_pread(fd, text, KEK_FILE_BYTES + 1, 0);
-    if (size < 0) {
-        status = sr_err_errno(err, SR_IO, (int)-size, "key file %s", path);
-        goto out;
-    }
-    kek = sr_secret_alloc(SR_KEY_BYTES);
-    if (!parse_kek(text, (size_t)size, kek)) {
-        status = sr_err_set(err, SR_KEY, "key file %s: expected 32 bytes or 64 hexadecimal digits",
-                            path);
-        goto out;
-    }
-    *ret_kek = kek;
-    kek = NULL;
-out:
-    sr_secret_free(kek, SR_KEY_BYTES);
-    sr_secret_free(text, KEK_FILE_BYTES + 1);
     close(fd);
     return status;
+}
+
+static int from_credential(const char *name, char *text, struct sr_keks *keks, struct sr_err *err)
+{
+    char path[PATH_MAX];
+    const char *dir = getenv("CREDENTIALS_DIRECTORY");
+    if (dir == NULL) {
+        return sr_err_set(err, SR_NOT_FOUND,
+                          "systemd has given this process no credentials: run it by its unit, or "
+                          "with systemd-run (docs/operations/keys.md)");
+    }
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+    return from_file(path, text, keks, err);
+}
+
+static int from_source(const struct sr_kek_source *source, const atomic_bool *cancelled, char *text,
+                       struct sr_keks *keks, struct sr_err *err)
+{
+    if (source->command != NULL) {
+        struct sr_err why;
+        size_t size = 0;
+        if (sr_shell_run(source->command, cancelled, text, TEXT_BYTES, &size, &why) != SR_OK) {
+            return sr_err_set(err, SR_KEY, "%s: run it by hand to see why", why.text);
+        }
+        return parse_keks(text, size, keks)
+                   ? SR_OK
+                   : sr_err_set(err, SR_KEY, "it printed %zu bytes: " EXPECTED, size);
+    }
+    if (source->credential != NULL) {
+        return from_credential(source->credential, text, keks, err);
+    }
+    int status = strcmp(source->file, PACKAGED_FILE) == 0
+                     ? from_credential(PACKAGED_CREDENTIAL, text, keks, err)
+                     : SR_NOT_FOUND;
+    return status == SR_NOT_FOUND ? from_file(source->file, text, keks, err) : status;
+}
+
+int sr_keks_get(const struct sr_kek_source *source, const atomic_bool *cancelled,
+                struct sr_keks **ret, struct sr_err *err)
+{
+    char *text = sr_secret_alloc(TEXT_BYTES + 1);
+    struct sr_keks *keks = sr_secret_alloc(sizeof(*keks));
+    int status = from_source(source, cancelled, text, keks, err);
+    sr_secret_free(text, TEXT_BYTES + 1);
+    if (status != SR_OK) {
+        sr_keks_free(keks);
+        sr_err_prefix(err, "%s", sr_kek_setting(source));
+        return status;
+    }
+    *ret = keks;
+    return SR_OK;
+}
+
+void sr_keks_free(struct sr_keks *keks)
+{
+    sr_secret_free(keks, sizeof(*keks));
+}
+
+const char *sr_kek_setting(const struct sr_kek_source *source)
+{
+    return source->command != NULL      ? "kek_command"
+           : source->credential != NULL ? "kek_credential"
+                                        : "kek_file";
 }

@@ -2,8 +2,8 @@
  *
  * The keyring file:
  *
- *   header, 80 bytes, in the clear: magic, format version, flags, cluster id, member id, size of
- *   the list, salt
+ *   header, 80 bytes, in the clear: magic, format version, flags, since when this KEK wraps it
+ *   (seconds; 0: as long as its first DEK is there), cluster id, member id, size of the list, salt
  *   list of data keys, sealed under HKDF(KEK, salt), which also authenticates the whole header
  *
  * Each write draws a new salt and so gets a new key. That key is used once, so its nonce may be 0.
@@ -21,36 +21,21 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/file.h"
 #include "base/secret.h"
 #include "storage/keys/hkdf.h"
+#include "storage/keys/keyring_impl.h"
 #include "storage/keys/seal.h"
 
 #define MAGIC        "SRKEYS\r\n"
 #define MAGIC_BYTES  8
 #define VERSION      1
 #define HEADER_BYTES (MAGIC_BYTES + 4 * 4 + 2 * 8 + 8 + SR_SALT_BYTES)
-#define DEKS_MAX     64
 #define DEK_BYTES    (4 + 1 + 8 + SR_KEY_BYTES)
-#define LIST_BYTES   (4 + 4 + DEKS_MAX * DEK_BYTES) /* at most; in secret memory */
+#define LIST_BYTES   (4 + 4 + SR_DEKS_MAX * DEK_BYTES) /* at most; in secret memory */
 #define FILE_BYTES   (HEADER_BYTES + LIST_BYTES + SR_SEAL_TAG_BYTES)
 
-enum dek_state { DEK_ACTIVE = 1, DEK_DECRYPT_ONLY = 2 };
-
-struct dek {
-    uint32_t id;
-    uint8_t state;
-    uint64_t created_ms;
-    uint8_t key[SR_KEY_BYTES];
-};
-
-/* Lives in secret memory as a whole. */
-struct sr_keyring {
-    uint32_t active_id;
-    uint32_t count;
-    struct dek deks[DEKS_MAX];
-};
+#define SINCE_AT     (MAGIC_BYTES + 3 * 4)
 
 static int hkdf(const uint8_t key[SR_KEY_BYTES], const uint8_t *salt, size_t salt_size,
                 const char *label, uint8_t ret_key[SR_KEY_BYTES])
@@ -97,7 +82,7 @@ static int unpack_list(const uint8_t *list, size_t size, struct sr_keyring *keyr
 
     keyring->active_id = sr_read_u32(&reader);
     keyring->count = sr_read_u32(&reader);
-    if (keyring->count > DEKS_MAX) {
+    if (keyring->count > SR_DEKS_MAX) {
         return 0;
     }
     for (uint32_t i = 0; i < keyring->count; i++) {
@@ -113,8 +98,8 @@ static int unpack_list(const uint8_t *list, size_t size, struct sr_keyring *keyr
 
 /* ---- Writing ---- */
 
-static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, uint64_t cluster_id,
-                     uint64_t member_id, struct sr_buf *ret_file, struct sr_err *err)
+static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struct sr_buf *ret_file,
+                     struct sr_err *err)
 {
     uint8_t salt[SR_SALT_BYTES];
     sr_random_bytes(salt, sizeof(salt));
@@ -125,9 +110,9 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, uint6
     sr_buf_append_u32(ret_file, VERSION);
     sr_buf_append_u32(ret_file, 0); /* compatible features */
     sr_buf_append_u32(ret_file, 0); /* incompatible features */
-    sr_buf_append_u32(ret_file, 0);
-    sr_buf_append_u64(ret_file, cluster_id);
-    sr_buf_append_u64(ret_file, member_id);
+    sr_buf_append_u32(ret_file, (uint32_t)(keyring->kek.since_ms / 1000));
+    sr_buf_append_u64(ret_file, keyring->cluster_id);
+    sr_buf_append_u64(ret_file, keyring->member_id);
     sr_buf_append_u64(ret_file, size);
     sr_buf_append(ret_file, salt, sizeof(salt));
     sr_check(ret_file->size == HEADER_BYTES);
@@ -146,28 +131,50 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, uint6
     return status;
 }
 
+/* Overwrite a file that has lost its last name, so that its free blocks hold no keys. Not every
+ * disk overwrites in place, so nothing relies on this. */
+static void shred(int fd)
+{
+    static const uint8_t zeros[FILE_BYTES];
+    struct stat stat;
+    if (fstat(fd, &stat) == 0 && stat.st_nlink == 0 &&
+        sr_file_pwrite(fd, zeros, sizeof(zeros), 0) == 0) {
+        (void)fdatasync(fd);
+    }
+}
+
+int sr_keyring_write(const struct sr_keyring *keyring, const char *path, const uint8_t *kek,
+                     struct sr_err *err)
+{
+    struct sr_buf file = {0};
+    int former = open(path, O_WRONLY | O_CLOEXEC);
+    int status = pack_file(keyring, kek, &file, err);
+    if (status == SR_OK) {
+        status = sr_file_replace(path, file.data, file.size, err);
+    }
+    if (former >= 0) {
+        if (status == SR_OK) {
+            shred(former);
+        }
+        close(former);
+    }
+    sr_buf_close(&file);
+    return status;
+}
+
 int sr_keyring_create(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t cluster_id,
                       uint64_t member_id, struct sr_err *err)
 {
-    struct sr_buf file = {0};
     struct stat stat;
 
     if (lstat(path, &stat) == 0) {
         return sr_err_set(err, SR_EXISTS, "keyring %s exists already", path);
     }
     struct sr_keyring *keyring = sr_secret_alloc(sizeof(*keyring));
-    keyring->active_id = 1;
-    keyring->count = 1;
-    keyring->deks[0].id = 1;
-    keyring->deks[0].state = DEK_ACTIVE;
-    keyring->deks[0].created_ms = sr_clock_wall_ms();
-    sr_random_bytes(keyring->deks[0].key, SR_KEY_BYTES);
-
-    int status = pack_file(keyring, kek, cluster_id, member_id, &file, err);
-    if (status == SR_OK) {
-        status = sr_file_replace(path, file.data, file.size, err);
-    }
-    sr_buf_close(&file);
+    keyring->cluster_id = cluster_id;
+    keyring->member_id = member_id;
+    sr_keyring_draw(keyring);
+    int status = sr_keyring_write(keyring, path, kek, err);
     sr_keyring_close(keyring);
     return status;
 }
@@ -266,6 +273,11 @@ int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t 
         status = sr_err_set(err, SR_FORMAT, "keyring %s: unknown list of keys", path);
         goto out;
     }
+    keyring->cluster_id = cluster_id;
+    keyring->member_id = member_id;
+    uint64_t since_s = sr_get_u32(file + SINCE_AT);
+    keyring->kek =
+        sr_key_facts_of(kek, 0, since_s == 0 ? keyring->deks[0].created_ms : since_s * 1000);
     *ret = keyring;
     keyring = NULL;
 out:
@@ -275,31 +287,17 @@ out:
     return status;
 }
 
+int sr_keyring_unlock(const char *path, const struct sr_keks *keks, uint64_t cluster_id,
+                      uint64_t member_id, struct sr_keyring **ret, struct sr_err *err)
+{
+    int status = SR_KEY;
+    for (size_t i = 0; i < keks->count && status == SR_KEY; i++) {
+        status = sr_keyring_open(path, keks->keys[i], cluster_id, member_id, ret, err);
+    }
+    return status;
+}
+
 void sr_keyring_close(struct sr_keyring *keyring)
 {
     sr_secret_free(keyring, sizeof(*keyring));
-}
-
-/* ---- Use ---- */
-
-uint32_t sr_keyring_active_id(const struct sr_keyring *keyring)
-{
-    return keyring->active_id;
-}
-
-int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t dek_id, const char *label,
-                      const uint8_t *salt, size_t salt_size, uint8_t ret_key[SR_KEY_BYTES],
-                      struct sr_err *err)
-{
-    for (uint32_t i = 0; i < keyring->count; i++) {
-        const struct dek *dek = &keyring->deks[i];
-        if (dek->id != dek_id) {
-            continue;
-        }
-        if (!hkdf(dek->key, salt, salt_size, label, ret_key)) {
-            return sr_err_set(err, SR_CRYPTO, "HKDF failed");
-        }
-        return SR_OK;
-    }
-    return sr_err_set(err, SR_NOT_FOUND, "the keyring has no data key %u", dek_id);
 }

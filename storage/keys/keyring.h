@@ -17,15 +17,11 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "storage/keys/kek.h"
 
-#define SR_KEY_BYTES  32
-#define SR_SALT_BYTES 32
-
-/* Read a KEK from @path. It must be a regular file that only its owner may access (no group or
- * other bits). It holds 32 raw bytes, or 64 hexadecimal digits with an optional newline. @ret_kek
- * points to SR_KEY_BYTES of sr_secret memory; release it with sr_secret_free. SR_NOT_FOUND, SR_KEY
- * (mode, length, content), SR_IO; the text names the file and the reason. */
-int sr_kek_read(const char *path, uint8_t **ret_kek, struct sr_err *err);
+#define SR_SALT_BYTES      32
+#define SR_DEKS_MAX        64
+#define SR_KEY_CHECK_CHARS 16
 
 struct sr_keyring;
 
@@ -40,9 +36,12 @@ int sr_keyring_create(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_
  * member; SR_FORMAT; SR_CORRUPT when the file is cut short. */
 int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t cluster_id,
                     uint64_t member_id, struct sr_keyring **ret, struct sr_err *err);
+/* The same with whichever of @keks fits. */
+int sr_keyring_unlock(const char *path, const struct sr_keks *keks, uint64_t cluster_id,
+                      uint64_t member_id, struct sr_keyring **ret, struct sr_err *err);
 void sr_keyring_close(struct sr_keyring *keyring); /* wipes; NULL is fine */
 
-/* The id of the DEK that seals new data. */
+/* The id of the DEK that seals new data. It can change at any time. Any thread. */
 uint32_t sr_keyring_active_id(const struct sr_keyring *keyring);
 
 /* Derive a key of 32 bytes from DEK @dek_id with @salt and @label (HKDF-SHA-256). Any thread.
@@ -50,5 +49,33 @@ uint32_t sr_keyring_active_id(const struct sr_keyring *keyring);
 int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t dek_id, const char *label,
                       const uint8_t *salt, size_t salt_size, uint8_t ret_key[SR_KEY_BYTES],
                       struct sr_err *err);
+
+/* What may be told of a key. */
+struct sr_key_facts {
+    uint32_t id;                        /* of a DEK */
+    uint64_t since_ms;                  /* since 1970 */
+    char check[SR_KEY_CHECK_CHARS + 1]; /* a key check value: it tells keys apart */
+};
+struct sr_keyring_facts {
+    struct sr_key_facts kek;
+    struct sr_key_facts deks[SR_DEKS_MAX]; /* oldest first: the last is the active one */
+    size_t count;
+};
+/* Any thread. */
+void sr_keyring_facts(const struct sr_keyring *keyring, struct sr_keyring_facts *ret);
+/* Which of @keks wraps @keyring. SR_KEY: none. For the thread that changes it. */
+int sr_keyring_find_kek(const struct sr_keyring *keyring, const struct sr_keks *keks,
+                        size_t *ret_position, struct sr_err *err);
+
+enum sr_keyring_change {
+    SR_KEYRING_REWRAP,  /* wrap it with the first of the master keys */
+    SR_KEYRING_ROTATE,  /* draw a DEK, which becomes the active one */
+    SR_KEYRING_DESTROY, /* destroy all DEKs but the active one */
+};
+/* Change the file @path atomically, overwrite its former bytes, and then change @keyring. One
+ * thread at a time; others may use the keyring meanwhile. SR_KEY: as sr_keyring_find_kek, except
+ * for a rewrap. SR_LIMIT, SR_IO, SR_NO_SPACE. */
+int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct sr_keks *keks,
+                      enum sr_keyring_change change, struct sr_err *err);
 
 #endif

@@ -67,13 +67,18 @@ int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char 
     return epoch_sealer(identity, dek_id, out + SALT_AT, ret, err);
 }
 
+uint32_t sr_raftlog_epoch_key(const uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES])
+{
+    return sr_get_u32(preamble + 20);
+}
+
 int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char *magic,
                           const uint8_t in[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_sealer **ret,
                           struct sr_err *err)
 {
     uint32_t version = sr_get_u32(in + 8);
     uint32_t incompatible = sr_get_u32(in + 16);
-    uint32_t dek_id = sr_get_u32(in + 20);
+    uint32_t dek_id = sr_raftlog_epoch_key(in);
     uint64_t cluster = sr_get_u64(in + 24);
     uint64_t member = sr_get_u64(in + 32);
     uint8_t check[KEY_CHECK_BYTES];

@@ -58,6 +58,8 @@ struct sr_raftlog_identity {
 int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char *magic,
                          uint8_t out[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_sealer **ret,
                          struct sr_err *err);
+/* The id of the data key that @preamble names. */
+uint32_t sr_raftlog_epoch_key(const uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES]);
 /* The sealer for a preamble that was read from disk. SR_CORRUPT, SR_FORMAT, SR_KEY. */
 int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char *magic,
                           const uint8_t in[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_sealer **ret,
@@ -179,6 +181,7 @@ struct sr_raftlog_writer {
     uint64_t number;
     uint64_t size;
     uint64_t end; /* where the next frame goes */
+    uint32_t dek_id;
     int fd;
     struct sr_sealer *sealer;
     uint8_t tag[SR_SEAL_TAG_BYTES]; /* chain value */
@@ -243,6 +246,7 @@ struct sr_raftlog {
 
     pthread_mutex_t prepare_mutex;
     atomic_uint_fast64_t prepared_number; /* 0: none */
+    atomic_uint_fast64_t cut_number;      /* this segment is to end early */
     uint64_t prepared_size;
     int prepared_fd;
     atomic_bool prepares_slowly; /* nobody waits for the segment, or for the thread that makes it */
@@ -275,6 +279,8 @@ int sr_raftlog_usable(const struct sr_raftlog *log, struct sr_err *err);
 /* ---- Reading: storage/raftlog/read.c ---- */
 
 void sr_raftlog_reader_init(struct sr_raftlog_reader *reader);
+/* Drop the open segment, its key and the decrypted frame. */
+void sr_raftlog_reader_forget(struct sr_raftlog_reader *reader);
 void sr_raftlog_reader_close(struct sr_raftlog_reader *reader);
 
 /* ---- Segments: storage/raftlog/segment.c ---- */
@@ -286,6 +292,8 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
  * header, the vote file, the index and the writer. @fresh: all earlier segments are void. */
 int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t size, int fd,
                              bool fresh, struct sr_err *err);
+/* Whether the next frame goes to a new segment, even if it fits into this one. */
+bool sr_raftlog_segment_ends_early(struct sr_raftlog *log);
 /* Continue in the next segment, which gets room for a frame of @bytes. */
 int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, struct sr_err *err);
 
@@ -298,6 +306,9 @@ int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err);
 int sr_raftlog_vote_begin(struct sr_raftlog *log, struct sr_err *err);
 /* Write log->vote to the next slot and sync it. The caller holds the vote mutex. */
 int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err);
+
+/* Write both slots under the active data key. */
+int sr_raftlog_vote_reseal(struct sr_raftlog *log, struct sr_err *err);
 
 /* ---- Recovery: storage/raftlog/scan.c, storage/raftlog/open.c ---- */
 

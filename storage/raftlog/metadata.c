@@ -142,3 +142,34 @@ out:
     sr_buf_close(&file);
     return status;
 }
+
+static int reseal_metadata(struct sr_raftlog *log, struct sr_err *err)
+{
+    struct sr_buf data = {0};
+    struct sr_buf file = {0};
+    sr_raftlog_lock(&log->metadata_mutex);
+    int status = sr_raftlog_get_metadata(log, &data, err);
+    if (status == SR_OK) {
+        status = pack(log, data.data, data.size, &file, err);
+    }
+    if (status == SR_OK) {
+        status = replace(log, &file, err);
+    }
+    sr_raftlog_unlock(&log->metadata_mutex);
+    sr_buf_close(&data);
+    sr_buf_close(&file);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_raftlog_reseal(struct sr_raftlog *log, struct sr_err *err)
+{
+    sr_raftlog_lock(&log->index_mutex);
+    uint32_t oldest = sr_raftlog_epoch_key(log->index.segments[0].preamble);
+    sr_raftlog_unlock(&log->index_mutex);
+    if (oldest != sr_keyring_active_id(log->identity.keyring)) {
+        return SR_AGAIN;
+    }
+    int status = sr_raftlog_usable(log, err);
+    status = status == SR_OK ? sr_raftlog_vote_reseal(log, err) : status;
+    return status == SR_OK ? reseal_metadata(log, err) : status;
+}

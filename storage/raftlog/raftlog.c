@@ -117,7 +117,7 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame, c
     uint8_t tag[SR_SEAL_TAG_BYTES];
     int status = SR_OK;
 
-    if (bytes > writer->size - writer->end) {
+    if (bytes > writer->size - writer->end || sr_raftlog_segment_ends_early(log)) {
         status = sr_raftlog_segment_roll(log, bytes, false, err);
         if (status != SR_OK) {
             return status;
@@ -271,6 +271,9 @@ int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, struct sr_err *er
         }
     }
     sr_raftlog_unlock(&log->release_mutex);
+    if (count > 0) {
+        sr_raftlog_reader_forget(&log->reader);
+    }
     return status;
 }
 

@@ -135,6 +135,14 @@ int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, str
 /* Delete the segments in which no entry is above @index. This only frees disk space. A crash at any
  * step does no harm. Another thread may call this. */
 int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, struct sr_err *err);
+/* Up to where the log must be released, so that entry @index, which is synced, leaves the disk. 0:
+ * it is in the newest segment. That one then ends early, with the first sync after a
+ * sr_raftlog_prepare. Does not block. Any thread. */
+uint64_t sr_raftlog_cut(struct sr_raftlog *log, uint64_t index);
+/* Seal vote and manifest under the keyring's active data key. New frames take it by themselves.
+ * SR_OK: no file of the log needs another key any more. SR_AGAIN, without @err: a segment does, and
+ * must be released first. Any thread that may block. */
+int sr_raftlog_reseal(struct sr_raftlog *log, struct sr_err *err);
 /* Drop the whole log and continue after @index. For an installed snapshot, which replaces the
  * log. */
 int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err);

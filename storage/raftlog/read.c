@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/file.h"
+#include "base/secret.h"
 #include "storage/raftlog/internal.h"
 
 /* A frame buffer larger than this is freed after use. */
@@ -194,6 +195,14 @@ void sr_raftlog_reader_init(struct sr_raftlog_reader *reader)
 {
     reader->fd = -1;
     sr_check(pthread_mutex_init(&reader->mutex, NULL) == 0);
+}
+
+void sr_raftlog_reader_forget(struct sr_raftlog_reader *reader)
+{
+    sr_raftlog_lock(&reader->mutex);
+    forget_segment(reader);
+    sr_secret_wipe(reader->bytes.data, reader->bytes.capacity);
+    sr_raftlog_unlock(&reader->mutex);
 }
 
 void sr_raftlog_reader_close(struct sr_raftlog_reader *reader)

@@ -150,6 +150,7 @@ int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t s
     }
     *writer = (struct sr_raftlog_writer){
         .number = number, .size = size, .end = SR_RAFTLOG_SECTOR, .fd = fd, .sealer = sealer};
+    writer->dek_id = sr_raftlog_epoch_key(header.preamble);
     memcpy(writer->tag, header.tag, sizeof(writer->tag));
     sr_raftlog_lock(&log->index_mutex);
     sr_raftlog_index_add_segment(&log->index, number, size, header.preamble);
@@ -230,10 +231,35 @@ int sr_raftlog_prepare(struct sr_raftlog *log, struct sr_err *err)
 
 int sr_raftlog_wants_prepare(struct sr_raftlog *log)
 {
-    return atomic_load(&log->prepared_number) == 0 && log->writer.end > log->writer.size / 2;
+    return atomic_load(&log->prepared_number) == 0 &&
+           (log->writer.end > log->writer.size / 2 ||
+            atomic_load(&log->cut_number) == log->writer.number);
 }
 
 void sr_raftlog_hurry(struct sr_raftlog *log, bool hurry)
 {
     atomic_store(&log->prepares_slowly, !hurry);
+}
+
+bool sr_raftlog_segment_ends_early(struct sr_raftlog *log)
+{
+    return log->writer.dek_id != sr_keyring_active_id(log->identity.keyring) ||
+           (atomic_load(&log->cut_number) == log->writer.number &&
+            atomic_load(&log->prepared_number) != 0);
+}
+
+uint64_t sr_raftlog_cut(struct sr_raftlog *log, uint64_t index)
+{
+    const struct sr_raftlog_segment *segment = NULL;
+    sr_raftlog_lock(&log->index_mutex);
+    if (sr_raftlog_index_find(&log->index, index, &segment) != NULL) {
+        const struct sr_raftlog_ref *last = &segment->refs[segment->ref_count - 1];
+        index = last->first_index + last->count - 1;
+        if (segment == &log->index.segments[log->index.count - 1]) {
+            atomic_store(&log->cut_number, segment->number);
+            index = 0;
+        }
+    }
+    sr_raftlog_unlock(&log->index_mutex);
+    return index;
 }

@@ -174,6 +174,26 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     return status;
 }
 
+int sr_raftlog_vote_reseal(struct sr_raftlog *log, struct sr_err *err)
+{
+    uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
+    struct sr_sealer *sealer = NULL;
+    int status =
+        sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, preamble, &sealer, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_raftlog_lock(&log->vote_mutex);
+    sr_sealer_free(log->vote_sealer);
+    log->vote_sealer = sealer;
+    memcpy(log->vote_preamble, preamble, sizeof(preamble));
+    for (int slot = 0; slot < 2 && status == SR_OK; slot++) {
+        status = sr_raftlog_vote_store(log, err);
+    }
+    sr_raftlog_unlock(&log->vote_mutex);
+    return status;
+}
+
 int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_for,
                         struct sr_err *err)
 {

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/secret.h"
+#include "base/shell.h"
 
 static int read_all(int fd, const char *path, char *text, size_t *ret_size, struct sr_err *err)
 {
@@ -97,9 +98,12 @@ static int from_text(const struct sr_credentials_source *source, struct sr_crede
     size_t size = 0;
     char *text = sr_secret_alloc(SR_CREDENTIALS_TEXT_MAX);
     const char *profile = source->profile == NULL ? "default" : source->profile;
-    int status = source->file != NULL
-                     ? read_file(source->file, text, &size, err)
-                     : sr_credentials_run(source->command, source->cancelled, text, &size, err);
+    int status = source->file != NULL ? read_file(source->file, text, &size, err)
+                                      : sr_shell_run(source->command, source->cancelled, text,
+                                                     SR_CREDENTIALS_TEXT_MAX, &size, err);
+    if (status != SR_OK && source->file == NULL) {
+        sr_err_prefix(err, "credentials_command");
+    }
     if (status == SR_OK) {
         status = sr_credentials_parse(text, size, profile, ret, err);
         if (status != SR_OK) {

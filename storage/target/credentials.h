@@ -42,10 +42,4 @@ int sr_credentials_load(const struct sr_credentials_source *source, struct sr_cr
 int sr_credentials_parse(const char *text, size_t size, const char *profile,
                          struct sr_credentials *ret, struct sr_err *err);
 
-/* Run @command and put what it prints into @text, at most SR_CREDENTIALS_TEXT_MAX bytes. Its
- * standard error is thrown away, because it may show secrets. SR_REFUSED (it fails), SR_TIMEOUT,
- * SR_LIMIT, SR_CLOSED. */
-int sr_credentials_run(const char *command, const atomic_bool *cancelled, char *text,
-                       size_t *ret_size, struct sr_err *err);
-
 #endif

@@ -105,14 +105,14 @@ static void load_tls(const uint8_t *data, size_t size)
 
 static void load_kek(const uint8_t *data, size_t size)
 {
-    uint8_t *kek = NULL;
+    struct sr_keks *kek = NULL;
     struct sr_err err;
     char path[PATH_MAX];
     scratch_write("kek", data, size);
     scratch_path("kek", path);
-    if (sr_kek_read(path, &kek, &err) == SR_OK) {
-        sr_check(size == SR_KEY_BYTES || size / 2 == SR_KEY_BYTES);
-        sr_secret_free(kek, SR_KEY_BYTES);
+    if (sr_keks_get(&(struct sr_kek_source){.file = path}, NULL, &kek, &err) == SR_OK) {
+        sr_check(size == SR_KEY_BYTES || size / 2 >= kek->count * SR_KEY_BYTES);
+        sr_keks_free(kek);
     }
 }
 

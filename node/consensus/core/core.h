@@ -202,6 +202,12 @@ void sr_core_step_down(struct sr_core *core);
 /* Transfer leadership to the best voter, now and whenever this node leads again. Do all else as
  * before. */
 void sr_core_yield(struct sr_core *core);
+/* Drop all entries up to @index from libraft's memory, and release them, whatever log_keep_bytes
+ * says. Call it with each tick until it is done. */
+enum sr_forgetting { SR_FORGET_DONE, SR_FORGET_WAITS, SR_FORGET_NEEDS_ENTRY };
+enum sr_forgetting sr_core_forget(struct sr_core *core, uint64_t index);
+/* See sr_consensus_hold. */
+void sr_core_hold(struct sr_core *core, uint64_t index);
 /* See sr_consensus_move_leader. */
 void sr_core_move_leader(struct sr_core *core, uint64_t member);
 /* The members that the cluster record wants. The leader changes libraft's configuration until it

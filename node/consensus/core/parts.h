@@ -142,6 +142,8 @@ struct sr_core_snapshots {
     uint64_t not_before_ms; /* the disk had no space for it */
     bool releasing;
     uint64_t released; /* the log was told to release up to here */
+    uint64_t forget;   /* no entry up to here is to be kept */
+    uint64_t hold;     /* but all from here on stay on disk; 0: none need to */
 };
 
 /* ---- members ---- */

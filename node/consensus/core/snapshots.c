@@ -19,8 +19,17 @@
 /* Metadata that found no space on the disk waits this long. Writing it frees space in the end. */
 #define RETRY_MS 1000
 
+/* Whether libraft's memory has entries that are to be forgotten. */
+static bool remembers(const struct sr_core *core)
+{
+    return core->raft.trail.offset < core->snapshots.forget;
+}
+
 static bool enough(const struct sr_core *core)
 {
+    if (remembers(core) && core->raft.commit_index > core->snapshots.forget) {
+        return true;
+    }
     return sr_marks_bytes_after(&core->marks, core->snapshots.index) >=
            core->options.snapshot_bytes;
 }
@@ -81,7 +90,11 @@ static uint64_t releasable(const struct sr_core *core)
     if (entries > 0 && last > entries && last - entries > index) {
         index = last - entries;
     }
-    return index;
+    if (core->snapshots.forget > index && core->snapshots.forget <= last) {
+        index = core->snapshots.forget;
+    }
+    return core->snapshots.hold != 0 && core->snapshots.hold <= index ? core->snapshots.hold - 1
+                                                                      : index;
 }
 
 static void release_log(struct sr_core *core)
@@ -97,6 +110,24 @@ static void release_log(struct sr_core *core)
     task->index = index;
     snapshots->releasing = true;
     core->env.task_submit(core->env.arg, task);
+}
+
+enum sr_forgetting sr_core_forget(struct sr_core *core, uint64_t index)
+{
+    struct sr_core_snapshots *snapshots = &core->snapshots;
+    snapshots->forget = index;
+    if (remembers(core)) {
+        /* It takes a new snapshot, and the last entry of a snapshot stays. */
+        return core->log_last > index && core->log_last > snapshots->index ? SR_FORGET_WAITS
+                                                                           : SR_FORGET_NEEDS_ENTRY;
+    }
+    release_log(core);
+    return snapshots->released >= index ? SR_FORGET_DONE : SR_FORGET_WAITS;
+}
+
+void sr_core_hold(struct sr_core *core, uint64_t index)
+{
+    core->snapshots.hold = index;
 }
 
 void sr_core_snapshots_turn(struct sr_core *core)
@@ -122,6 +153,9 @@ static unsigned trailing(const struct sr_core *core, uint64_t index)
         return 0;
     }
     uint64_t from = sr_marks_index_before(&core->marks, index, core->options.trailing_bytes);
+    if (from < core->snapshots.forget && core->snapshots.forget < index) {
+        from = core->snapshots.forget;
+    }
     uint64_t count = index - from;
     return count == 0 ? 1 : count > UINT_MAX ? UINT_MAX : (unsigned)count;
 }

@@ -352,6 +352,23 @@ static void write_everywhere(size_t except, uint64_t count)
     }
 }
 
+/* Nobody writes meanwhile. */
+static void forget(struct node *node)
+{
+    struct sr_buf scratch = {0};
+    struct sr_raftlog_entry entry;
+    struct sr_err err;
+    uint64_t index = sr_store_applied_index(node->store);
+    must(sr_raftlog_read(node->log, index, &scratch, &entry, &err), &err);
+    for (unsigned waited_ms = 0; !sr_consensus_forget(node->consensus, index); waited_ms += 10) {
+        assert_true(waited_ms < PATIENCE_MS);
+        sr_consensus_flush(node->consensus, sr_store_applied_index(node->store));
+        usleep(10000);
+    }
+    assert_int_equal(sr_raftlog_read(node->log, index, &scratch, &entry, &err), SR_NOT_FOUND);
+    sr_buf_close(&scratch);
+}
+
 static void test_three_nodes(void **state)
 {
     (void)state;
@@ -363,6 +380,8 @@ static void test_three_nodes(void **state)
     expect_equal_states();
 
     size_t leader = wait_leader(NODES);
+    forget(&nodes[(leader + 1) % NODES]);
+    forget(&nodes[leader]);
     assert_true(sr_consensus_step_down(nodes[leader].consensus, PATIENCE_MS));
     stop(leader);
     wait_leader(leader);

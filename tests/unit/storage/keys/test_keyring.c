@@ -48,11 +48,11 @@ static void put_file(const void *data, size_t size, mode_t mode)
 
 static int read_kek(uint8_t out[SR_KEY_BYTES], struct sr_err *err)
 {
-    uint8_t *read = NULL;
-    int status = sr_kek_read(path, &read, err);
+    struct sr_keks *read = NULL;
+    int status = sr_keks_get(&(struct sr_kek_source){.file = path}, NULL, &read, err);
     if (status == SR_OK) {
-        memcpy(out, read, SR_KEY_BYTES);
-        sr_secret_free(read, SR_KEY_BYTES);
+        memcpy(out, read->keys[0], SR_KEY_BYTES);
+        sr_keks_free(read);
     } else {
         assert_null(read);
     }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs a command that prints credentials. It has a process group of its own, a pipe carries its
- * output into secret memory, and it is killed if it takes too long.
+ * The command has a process group of its own, and a pipe carries its output.
  */
+#include "base/shell.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -14,7 +15,6 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "storage/target/credentials.h"
 
 #define PATIENCE_NS ((uint64_t)30 * 1000 * 1000 * 1000)
 #define NAP_MS      100
@@ -50,7 +50,7 @@ static int spawn(const char *command, int output, pid_t *ret, struct sr_err *err
     sr_free(text);
     if (number != 0) {
         return sr_err_errno(err, sr_err_is_shortage(number) ? SR_AGAIN : SR_REFUSED, number,
-                            "start the credentials command");
+                            "start the command");
     }
     return SR_OK;
 }
@@ -62,13 +62,13 @@ static int check_patience(uint64_t deadline_ns, const atomic_bool *cancelled, st
         return sr_err_set(err, SR_CLOSED, "the node stops");
     }
     if (sr_clock_monotonic_ns() > deadline_ns) {
-        return sr_err_set(err, SR_TIMEOUT, "the credentials command took more than 30 s");
+        return sr_err_set(err, SR_TIMEOUT, "the command took more than 30 s");
     }
     return SR_OK;
 }
 
 static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelled, char *text,
-                       size_t *ret_size, struct sr_err *err)
+                       size_t room, size_t *ret_size, struct sr_err *err)
 {
     size_t size = 0;
     for (;;) {
@@ -80,7 +80,7 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
         if (poll(&wait, 1, NAP_MS) <= 0) {
             continue;
         }
-        ssize_t got = read(fd, text + size, SR_CREDENTIALS_TEXT_MAX - size);
+        ssize_t got = read(fd, text + size, room - size);
         if (got < 0 && errno == EINTR) {
             continue;
         }
@@ -89,8 +89,8 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
             return SR_OK;
         }
         size += (size_t)got;
-        if (size == SR_CREDENTIALS_TEXT_MAX) {
-            return sr_err_set(err, SR_LIMIT, "the credentials command prints too much");
+        if (size == room) {
+            return sr_err_set(err, SR_LIMIT, "the command prints too much");
         }
     }
 }
@@ -113,33 +113,32 @@ static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool
         return status;
     }
     if (ended < 0) {
-        return sr_err_errno(err, SR_REFUSED, errno, "credentials command");
+        return sr_err_errno(err, SR_REFUSED, errno, "command");
     }
     if (WIFSIGNALED(how)) {
-        return sr_err_set(err, SR_REFUSED, "the credentials command died of signal %d",
-                          WTERMSIG(how));
+        return sr_err_set(err, SR_REFUSED, "the command died of signal %d", WTERMSIG(how));
     }
     if (WEXITSTATUS(how) != 0) {
-        return sr_err_set(err, SR_REFUSED, "the credentials command failed with exit code %d",
+        return sr_err_set(err, SR_REFUSED, "the command failed with exit code %d",
                           WEXITSTATUS(how));
     }
     return SR_OK;
 }
 
-int sr_credentials_run(const char *command, const atomic_bool *cancelled, char *text,
-                       size_t *ret_size, struct sr_err *err)
+int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, size_t room,
+                 size_t *ret_size, struct sr_err *err)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + PATIENCE_NS;
     int ends[2];
     pid_t child = 0;
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return sr_err_errno(err, sr_err_is_shortage(errno) ? SR_AGAIN : SR_REFUSED, errno,
-                            "credentials command");
+                            "command");
     }
     int status = spawn(command, ends[1], &child, err);
     close(ends[1]);
     if (status == SR_OK) {
-        status = read_output(ends[0], deadline_ns, cancelled, text, ret_size, err);
+        status = read_output(ends[0], deadline_ns, cancelled, text, room, ret_size, err);
         status = reap(child, status, deadline_ns, cancelled, err);
     }
     close(ends[0]);

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lets the log forget its entries early, because they hold or need a key that is to be destroyed.
+ *
+ *   applied ─► its segment ends ─► the others have that segment ─► libraft's snapshot ─► released
+ *
+ * Only a further entry ends a segment or allows a snapshot. If clients bring none, a replica check
+ * does, which changes nothing.
+ */
+#include "base/check.h"
+#include "node/consensus/loop.h"
+#include "proto/command.h"
+#include "storage/keys/seal.h"
+
+/* How long members that lag are waited for. */
+#define PATIENCE_MS    10000
+#define ENTRY_PAUSE_MS 300
+
+bool sr_consensus_forget(struct sr_consensus *consensus, uint64_t index)
+{
+    struct sr_consensus_forgetting *forgetting = &consensus->forgetting;
+    if (index < consensus->options.log_state.first_index) {
+        return true;
+    }
+    uint64_t wanted = 0;
+    while (wanted < index && !atomic_compare_exchange_weak(&forgetting->wanted, &wanted, index)) {
+        /* it only grows */
+    }
+    return atomic_load(&forgetting->done) >= index;
+}
+
+void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index)
+{
+    atomic_store(&consensus->forgetting.hold, index);
+}
+
+/* The pauses grow while it does not help, as on a full disk. Nobody waits for the answer. */
+static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
+{
+    struct sr_consensus_forgetting *forgetting = &consensus->forgetting;
+    if (now_ms < forgetting->entry_after_ms) {
+        return;
+    }
+    forgetting->entry_after_ms =
+        now_ms + (now_ms - forgetting->since_ms < PATIENCE_MS ? ENTRY_PAUSE_MS : PATIENCE_MS);
+    Strongroom__Check check = STRONGROOM__CHECK__INIT;
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    change.check = &check;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    sr_random_bytes(&command.origin, sizeof(command.origin));
+    command.origin |= 1; /* 0 is the core's own */
+    command.wall_ms = sr_clock_wall_ms();
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
+    command.cluster = &change;
+    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    proposal->origin = command.origin;
+    sr_check(sr_command_pack(&command, &proposal->command) == SR_API_NONE);
+    if (!sr_consensus_propose(consensus, proposal)) {
+        sr_proposal_free(proposal);
+    }
+}
+
+/* Whether a member that is up could not go on from the log after @index. */
+static bool is_needed(const struct sr_consensus *consensus, uint64_t index)
+{
+    for (size_t i = 0; i < consensus->progress_count; i++) {
+        if (consensus->progress[i].up && consensus->progress[i].match_index <= index) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void sr_consensus_forget_tick(struct sr_consensus *consensus)
+{
+    struct sr_consensus_forgetting *forgetting = &consensus->forgetting;
+    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000u;
+    uint64_t done = atomic_load(&forgetting->done);
+    sr_core_hold(consensus->core, atomic_load(&forgetting->hold));
+    if (forgetting->index <= done) {
+        forgetting->index = atomic_load(&forgetting->wanted);
+        forgetting->since_ms = forgetting->entry_after_ms = now_ms;
+    }
+    if (forgetting->index <= done || forgetting->index > consensus->info.applied_index) {
+        return;
+    }
+    uint64_t last = sr_raftlog_cut(consensus->options.log, forgetting->index);
+    enum sr_forgetting state = SR_FORGET_WAITS;
+    if (last == 0 || consensus->info.last_index <= last) {
+        state = SR_FORGET_NEEDS_ENTRY;
+    } else if (!is_needed(consensus, last) || now_ms - forgetting->since_ms > PATIENCE_MS) {
+        state = sr_core_forget(consensus->core, last);
+    }
+    if (state == SR_FORGET_NEEDS_ENTRY) {
+        propose_entry(consensus, now_ms);
+    } else if (state == SR_FORGET_DONE) {
+        atomic_store(&forgetting->done, last);
+    }
+}

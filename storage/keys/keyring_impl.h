@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The inside of a keyring. keyring.c has its file, and keyring_keys.c uses and changes its keys.
+ */
+#ifndef SR_STORAGE_KEYS_KEYRING_IMPL_H
+#define SR_STORAGE_KEYS_KEYRING_IMPL_H
+
+#include "storage/keys/keyring.h"
+
+enum dek_state { DEK_ACTIVE = 1, DEK_DECRYPT_ONLY = 2 };
+
+struct dek {
+    uint32_t id;
+    uint8_t state;
+    uint64_t created_ms;
+    uint8_t key[SR_KEY_BYTES];
+};
+
+/* Lives in secret memory as a whole. */
+struct sr_keyring {
+    uint64_t cluster_id;
+    uint64_t member_id;
+    _Atomic uint32_t active_id;
+    struct sr_key_facts kek;
+    uint32_t count;
+    struct dek deks[SR_DEKS_MAX];
+};
+
+/* Add a new DEK and make it the active one. There is room, and nobody else uses @keyring. */
+void sr_keyring_draw(struct sr_keyring *keyring);
+/* Replace the file @path. SR_IO, SR_NO_SPACE. */
+int sr_keyring_write(const struct sr_keyring *keyring, const char *path, const uint8_t *kek,
+                     struct sr_err *err);
+/* Facts with the check value of @key. */
+struct sr_key_facts sr_key_facts_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
+                                    uint64_t since_ms);
+
+#endif
