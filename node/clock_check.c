@@ -9,6 +9,7 @@
 #include <sys/timex.h>
 
 #include "base/log.h"
+#include "node/admin/renewal.h"
 #include "node/peer/bulk.h"
 
 #define OFFSET_MS_MAX 1000 /* etcd warns from here on, too */
@@ -42,8 +43,7 @@ static void compare_with(const struct sr_bulk_options *probe, struct tally *tall
 bool sr_clock_check(const struct sr_config *config)
 {
     static const atomic_bool never;
-    const struct sr_config_tls *paths = &config->peer.tls;
-    struct sr_tls_files tls = {paths->certificate, paths->private_key, paths->ca};
+    struct sr_tls_files tls = sr_tls_files_of(&config->peer.tls);
     struct sr_bulk_options probe = {.purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
                                     .feature_level = config->cluster.feature_level,
                                     .connect_ms = CONNECT_MS,

@@ -81,9 +81,19 @@ static int open_storage(struct sr_node *node, struct sr_err *err)
     return status;
 }
 
+static int open_certificates(struct sr_node *node, struct sr_err *err)
+{
+    struct sr_tls_bundle *bundles[SR_PORT_COUNT];
+    int status = sr_renewal_load(node->config, bundles, err);
+    if (status == SR_OK) {
+        node->certificates = sr_certificates_new(bundles);
+    }
+    return status;
+}
+
 static int open_client_loops(struct sr_node *node, struct sr_err *err)
 {
-    struct sr_tls_files tls = sr_tls_files_of(&node->config->client.tls);
+    struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_CLIENT)};
     node->loop_count = sr_config_client_loops(node->config, LOOPS_MAX);
     struct sr_rpc_options options = {
         .listen = node->config->client.listen,
@@ -105,6 +115,7 @@ static void start_snapshots(struct sr_node *node)
         .dir = &node->dir,
         .store = node->store,
         .feature_level = node->config->cluster.feature_level,
+        .tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)},
         .on_complete = on_snapshot_complete,
         .arg = node,
     };
@@ -115,7 +126,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
 {
     const struct sr_config *config = node->config;
     struct sr_consensus_member members[SR_MEMBERS_MAX];
-    struct sr_tls_files tls = sr_tls_files_of(&config->peer.tls);
+    struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)};
     struct sr_consensus_options options = {
         .cluster_id = node->dir.cluster_id,
         .self = node->dir.member_id,
@@ -180,14 +191,10 @@ static void start_scrubber(struct sr_node *node)
 
 static int start_admin(struct sr_node *node, struct sr_err *err)
 {
-    const struct sr_config *config = node->config;
-    struct sr_tls_files tls = {0};
-    if (config->admin.tls != NULL) {
-        tls = sr_tls_files_of(config->admin.tls);
-    }
+    struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_ADMIN)};
     struct sr_admin_options options = node->pages;
-    options.tls = config->admin.tls == NULL ? NULL : &tls;
-    options.open_probes = config->admin.open_probes;
+    options.open_probes = node->config->admin.open_probes;
+    options.tls = tls.port == NULL ? NULL : &tls;
     int status = sr_admin_start(&options, &node->admin, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "admin port");
@@ -201,8 +208,8 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    sr_renewal_open(&node->renewal, node->config);
     status = open_storage(node, err);
+    status = status == SR_OK ? open_certificates(node, err) : status;
     status = status == SR_OK ? open_client_loops(node, err) : status;
     if (status != SR_OK) {
         return status;
@@ -227,7 +234,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     sr_node_start_services(node, loop_origins);
     status = start_admin(node, err);
     if (status == SR_OK) {
-        sr_renewal_start(&node->renewal, node->rpc, node->consensus, node->admin);
+        sr_renewal_start(node->certificates, node->admin);
     }
     return status;
 }
@@ -293,7 +300,7 @@ static void leave_cluster(struct sr_node *node)
 void sr_node_stop(struct sr_node *node)
 {
     atomic_store(&node->stopping, true);
-    sr_renewal_stop(&node->renewal);
+    sr_certificates_stop(node->certificates);
     if (node->rpc_running) {
         leave_cluster(node);
         sr_rpc_stop(node->rpc);
@@ -319,7 +326,7 @@ void sr_node_stop(struct sr_node *node)
     for (unsigned i = 0; i < node->loop_count; i++) {
         sr_service_free(node->services[i]);
     }
-    sr_renewal_close(&node->renewal);
+    sr_certificates_free(node->certificates);
     sr_raftlog_close(node->log);
     sr_store_close(node->store);
     sr_datadir_close(&node->dir);

@@ -46,7 +46,7 @@ struct sr_node {
     struct sr_service *services[LOOPS_MAX];
     struct sr_admin_options pages;
     struct sr_admin *admin;
-    struct sr_renewal renewal;
+    struct sr_certificates *certificates;
     bool rpc_running;
 
     sem_t wake;             /* posted for a stop and for a failure */

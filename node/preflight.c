@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "base/secret.h"
+#include "node/admin/renewal.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/joined.h"
 #include "node/datadir/lock.h"
 #include "node/net/address.h"
-#include "node/net/tls.h"
 #include "node/preflight.h"
 #include "storage/keys/archive_key.h"
 #include "storage/target/credentials.h"
@@ -28,26 +28,21 @@ static int report(const char *field, const char *text)
  * must be the node's own. */
 static int check_tls(const char *field, const struct sr_config_tls *paths, const char *name)
 {
-    struct sr_tls_files files = {paths->certificate, paths->private_key, paths->ca};
+    struct sr_tls_files files = sr_tls_files_of(paths);
     struct sr_err err = {0};
-    struct sr_tls *tls = NULL;
-    if (sr_tls_server_new(&files, "h2", false, &tls, &err) != SR_OK) {
+    struct sr_tls_bundle *bundle = NULL;
+    if (sr_tls_bundle_load(&files, &bundle, &err) != SR_OK) {
         return report(field, err.text);
     }
     int found = 0;
-    const char *fault = name != NULL ? sr_tls_chain_fault(tls) : NULL;
+    const char *fault = name != NULL ? sr_tls_bundle_chain_fault(bundle) : NULL;
     if (fault != NULL) {
         sr_err_set(&err, SR_REFUSED, "the CA refuses the certificate: %s", fault);
         found += report(field, err.text);
     }
-    if (!sr_tls_is_valid_now(tls)) {
-        found += report(field, "the certificate is not valid now: renew it, or set the clock");
-    }
-    if (name != NULL && !sr_tls_has_dns_name(tls, name)) {
-        found += report(field, "the certificate does not name this node");
-    }
-    sr_tls_free(tls);
-    return found;
+    fault = sr_tls_bundle_fault(bundle, name);
+    sr_tls_bundle_free(bundle);
+    return fault == NULL ? found : found + report(field, fault);
 }
 
 /* It binds and does not listen, so a node that starts at this moment still gets the port. */

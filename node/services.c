@@ -81,7 +81,7 @@ static void describe_node(struct sr_node *node)
         .offsite = get_offsite,
         .arg = node,
         .stopping = &node->stopping,
-        .certificates = node->renewal.certificates,
+        .certificates = node->certificates,
         .cluster_id = node->dir.cluster_id,
         .member_id = node->dir.member_id,
         .snapshot_sender = sr_snapshots_sender_metrics(node->snapshots),
@@ -98,11 +98,12 @@ static bool make_page(void *arg, struct sr_rpc_page *page)
 void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
 {
     const struct sr_config *config = node->config;
-    struct sr_probes_options probes = {.cluster_id = node->dir.cluster_id,
-                                       .self = node->dir.member_id,
-                                       .feature_level = config->cluster.feature_level,
-                                       .tls = sr_tls_files_of(&config->peer.tls),
-                                       .origins = &node->origins};
+    struct sr_probes_options probes = {
+        .cluster_id = node->dir.cluster_id,
+        .self = node->dir.member_id,
+        .feature_level = config->cluster.feature_level,
+        .tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)},
+        .origins = &node->origins};
     node->probes = sr_probes_new(&probes);
     node->passwords = sr_passwords_new(&node->origins);
     sr_initial_members_describe(config, &node->initial_members);
@@ -110,6 +111,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
         .cluster_id = node->dir.cluster_id,
         .member_id = node->dir.member_id,
         .members = node->initial_members.members,
+        .config = config,
         .member_count = config->cluster.members_count,
         .store = node->store,
         .consensus = node->consensus,
@@ -127,7 +129,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
         .back_up_now = back_up_now,
         .page = make_page,
         .ask_stop = ask_stop,
-        .certificates = node->renewal.certificates,
+        .certificates = node->certificates,
         .watch_metrics = &node->watch_metrics,
         .watch_progress_ms = config->client.watch_progress_ms,
         .arg = node,

@@ -2,7 +2,7 @@
 find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
 set(protos kv rpc watch lease leasepb authpb auth lock election cluster offsite archive users command
-    peer health strongroom)
+    node peer health strongroom)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})
     add_custom_command(

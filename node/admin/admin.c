@@ -65,7 +65,7 @@ static unsigned livez_page(const struct sr_admin *admin, struct MHD_Connection *
 /* Warnings about certificates that end soon. */
 static void put_certificates(const struct sr_admin *admin, struct sr_buf *page)
 {
-    struct sr_certificate_end ends[2 * SR_CERTIFICATE_PORTS_MAX];
+    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
     const struct sr_certificates *certificates = admin->options.certificates;
     size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
     char text[SR_CERTIFICATE_WARNING_BYTES];
@@ -202,7 +202,7 @@ static bool is_let_in(const struct sr_admin *admin, struct MHD_Connection *conne
     }
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-    return info != NULL && sr_admin_tls_is_trusted(info->tls_session);
+    return info != NULL && sr_admin_tls_is_trusted(&admin->tls, info->tls_session);
 }
 
 /* libmicrohttpd wants these arguments. NOLINTNEXTLINE(readability-function-size) */
@@ -318,18 +318,13 @@ static void stop_daemon(struct sr_admin *admin)
     }
 }
 
-/* Read @files and check them, since libmicrohttpd would not say what is wrong with them. */
 static int read_tls(const struct sr_tls_files *files, struct sr_admin_tls *ret, struct sr_err *err)
 {
-    struct sr_admin_tls tls = {0};
-    int status = sr_admin_tls_read(files, &tls, err);
-    status = status == SR_OK ? sr_admin_tls_check(&tls, err) : status;
-    if (status != SR_OK) {
-        sr_admin_tls_close(&tls);
-        return status;
-    }
-    *ret = tls;
-    return SR_OK;
+    struct sr_tls_bundle *bundle = files->port == NULL ? NULL : sr_tls_port_get(files->port);
+    int status = bundle != NULL ? SR_OK : sr_tls_bundle_load(files, &bundle, err);
+    status = status == SR_OK ? sr_admin_tls_open(bundle, ret, err) : status;
+    sr_tls_bundle_free(bundle);
+    return status;
 }
 
 int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret,
@@ -356,11 +351,11 @@ int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret
 }
 
 /* libmicrohttpd reads its certificate only when it starts, so this starts another daemon. */
-int sr_admin_renew_tls(struct sr_admin *admin, const struct sr_tls_files *files, struct sr_err *err)
+int sr_admin_renew_tls(struct sr_admin *admin, struct sr_tls_bundle *bundle, struct sr_err *err)
 {
     sr_check(admin->has_tls);
     struct sr_admin_tls fresh = {0};
-    int status = read_tls(files, &fresh, err);
+    int status = sr_admin_tls_open(bundle, &fresh, err);
     if (status != SR_OK) {
         return status;
     }

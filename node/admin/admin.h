@@ -44,15 +44,14 @@ struct sr_admin_options {
 };
 
 /* Listen and serve. @options are copied, and what they point to must outlive the admin port, except
- * for tls. SR_NETWORK, and the errors of sr_admin_tls_read and sr_admin_tls_check. */
+ * for tls. SR_NETWORK, and the errors of sr_tls_bundle_load and sr_admin_tls_open. */
 int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret,
                    struct sr_err *err);
 /* The port that it listens on. If the options say 0, the system has chosen one. */
 unsigned sr_admin_port(const struct sr_admin *admin);
-/* Read certificate, key and CA again from @files, and use them. If they cannot be used, nothing
+/* Use @bundle, and close the connections that are open. If it cannot be used, nothing
  * changes. One thread at a time; requests may be served meanwhile. */
-int sr_admin_renew_tls(struct sr_admin *admin, const struct sr_tls_files *files,
-                       struct sr_err *err);
+int sr_admin_renew_tls(struct sr_admin *admin, struct sr_tls_bundle *bundle, struct sr_err *err);
 void sr_admin_stop(struct sr_admin *admin); /* NULL is fine */
 
 #endif

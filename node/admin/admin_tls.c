@@ -1,85 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the PEM files into memory, the key into protected memory, and has GnuTLS check them once.
- * So a wrong file gives an error that names it, where libmicrohttpd would only fail to start.
+ * GnuTLS checks a bundle once. So there is an error that says why, where libmicrohttpd would only
+ * fail to start.
  */
 #include "node/admin/admin_tls.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <gnutls/x509.h>
-#include <stdint.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#include "base/alloc.h"
-#include "base/check.h"
 #include "base/secret.h"
 
-#define PEM_BYTES_MAX (256 * 1024L)
-
-/* Read @size bytes, which fstat said there are. False: the file has become shorter, or cannot be
- * read. */
-static bool read_exactly(int fd, char *out, size_t size)
-{
-    size_t used = 0;
-    while (used < size) {
-        ssize_t n = read(fd, out + used, size - used);
-        if (n <= 0 && !(n < 0 && errno == EINTR)) {
-            return false;
-        }
-        used += n > 0 ? (size_t)n : 0;
-    }
-    return true;
-}
-
-static int read_open(int fd, const char *path, bool secret, char **ret, size_t *ret_size,
-                     struct sr_err *err)
-{
-    struct stat status;
-    if (fstat(fd, &status) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "%s", path);
-    }
-    if (!S_ISREG(status.st_mode) || status.st_size > PEM_BYTES_MAX) {
-        return sr_err_set(err, SR_INVALID, "%s: not a PEM file", path);
-    }
-    if (secret && sr_secret_file_is_open(&status)) {
-        return sr_err_set(err, SR_KEY, "%s: others than its owner may read it (chmod 600)", path);
-    }
-    size_t size = (size_t)status.st_size;
-    char *text = secret ? sr_secret_alloc(size + 1) : sr_alloc(size + 1);
-    text[size] = 0;
-    *ret = text; /* the caller's to release, also on failure */
-    *ret_size = size + 1;
-    return read_exactly(fd, text, size) ? SR_OK : sr_err_set(err, SR_IO, "%s: cut short", path);
-}
-
-static int read_pem(const char *path, bool secret, char **ret, size_t *ret_size, struct sr_err *err)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "%s", path);
-    }
-    int status = read_open(fd, path, secret, ret, ret_size, err);
-    close(fd);
-    return status;
-}
-
-int sr_admin_tls_read(const struct sr_tls_files *files, struct sr_admin_tls *ret,
-                      struct sr_err *err)
-{
-    size_t size = 0;
-    int status = read_pem(files->certificate, false, &ret->certificate, &size, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = read_pem(files->ca, false, &ret->ca, &size, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    return read_pem(files->private_key, true, &ret->private_key, &ret->private_key_size, err);
-}
+#define CHAIN_MAX 8
 
 static gnutls_datum_t datum(const char *text)
 {
@@ -103,16 +34,20 @@ static int load_credentials(const struct sr_admin_tls *tls,
     return count == 0 ? GNUTLS_E_NO_CERTIFICATE_FOUND : count;
 }
 
-int sr_admin_tls_check(const struct sr_admin_tls *tls, struct sr_err *err)
+int sr_admin_tls_open(struct sr_tls_bundle *bundle, struct sr_admin_tls *ret, struct sr_err *err)
 {
-    sr_check(tls->certificate != NULL && tls->private_key != NULL && tls->ca != NULL);
+    *ret = (struct sr_admin_tls){.bundle = sr_tls_bundle_reference(bundle),
+                                 .certificate = sr_tls_bundle_pem(bundle, SR_TLS_CHAIN),
+                                 .ca = sr_tls_bundle_pem(bundle, SR_TLS_CAS),
+                                 .private_key = sr_tls_bundle_pem(bundle, SR_TLS_KEY)};
     gnutls_certificate_credentials_t credentials;
     int result = gnutls_certificate_allocate_credentials(&credentials);
     if (result == GNUTLS_E_SUCCESS) {
-        result = load_credentials(tls, credentials);
+        result = load_credentials(ret, credentials);
         gnutls_certificate_free_credentials(credentials);
     }
     if (result < 0) {
+        sr_admin_tls_close(ret);
         return sr_err_set(err, SR_INVALID, "certificate, key and CA: %s", gnutls_strerror(result));
     }
     return SR_OK;
@@ -120,9 +55,12 @@ int sr_admin_tls_check(const struct sr_admin_tls *tls, struct sr_err *err)
 
 void sr_admin_tls_close(struct sr_admin_tls *tls)
 {
-    sr_free(tls->certificate);
-    sr_free(tls->ca);
-    sr_secret_free(tls->private_key, tls->private_key_size);
+    if (tls->bundle != NULL) {
+        sr_secret_free(tls->certificate, strlen(tls->certificate) + 1);
+        sr_secret_free(tls->ca, strlen(tls->ca) + 1);
+        sr_secret_free(tls->private_key, strlen(tls->private_key) + 1);
+        sr_tls_bundle_free(tls->bundle);
+    }
     *tls = (struct sr_admin_tls){0};
 }
 
@@ -132,12 +70,26 @@ void sr_admin_tls_ask(gnutls_session_t session, bool is_optional)
                                           is_optional ? GNUTLS_CERT_REQUEST : GNUTLS_CERT_REQUIRE);
 }
 
-bool sr_admin_tls_is_trusted(gnutls_session_t session)
+static bool passes_lists(const struct sr_admin_tls *tls, gnutls_session_t session)
+{
+    struct sr_bytes chain[CHAIN_MAX];
+    unsigned count = 0;
+    const gnutls_datum_t *shown = gnutls_certificate_get_peers(session, &count);
+    if (shown == NULL || count > CHAIN_MAX) {
+        return false;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        chain[i] = (struct sr_bytes){shown[i].data, shown[i].size};
+    }
+    return sr_tls_bundle_admits(tls->bundle, chain, count);
+}
+
+bool sr_admin_tls_is_trusted(const struct sr_admin_tls *tls, gnutls_session_t session)
 {
     char purpose[] = GNUTLS_KP_TLS_WWW_CLIENT;
     gnutls_typed_vdata_st wanted = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
                                     .data = (unsigned char *)purpose};
     unsigned problems = ~0U;
     return gnutls_certificate_verify_peers(session, &wanted, 1, &problems) == GNUTLS_E_SUCCESS &&
-           problems == 0;
+           problems == 0 && passes_lists(tls, session);
 }

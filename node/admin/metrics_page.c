@@ -48,7 +48,7 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
 
 static void put_certificates(const struct sr_admin_options *node, struct sr_buf *page)
 {
-    struct sr_certificate_end ends[2 * SR_CERTIFICATE_PORTS_MAX];
+    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
     size_t count = node->certificates == NULL ? 0 : sr_certificates_ends(node->certificates, ends);
     if (count > 0) {
         sr_exposition_header(page, "certificate_days_left",
@@ -58,7 +58,7 @@ static void put_certificates(const struct sr_admin_options *node, struct sr_buf 
     for (size_t i = 0; i < count; i++) {
         struct sr_buf labels = {0};
         sr_labels_add(&labels, "port", ends[i].port);
-        sr_labels_add(&labels, "certificate", ends[i].is_ca ? "ca" : "own");
+        sr_labels_add(&labels, "certificate", ends[i].kind);
         sr_exposition_integer(page, "certificate_days_left", (const char *)labels.data,
                               ends[i].days);
         sr_buf_close(&labels);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The certificates of this node's ports. When their files change, each port reads them again
- * (node/net/certificates.h).
+ * The TLS files of this node's ports, as its configuration names them (node/net/certificates.h).
  */
 #ifndef SR_NODE_ADMIN_RENEWAL_H
 #define SR_NODE_ADMIN_RENEWAL_H
@@ -10,23 +9,14 @@
 #include "node/config/config.h"
 #include "node/net/certificates.h"
 
-struct sr_renewal {
-    const struct sr_config *config;
-    struct sr_rpc *rpc;
-    const struct sr_consensus *consensus;
-    struct sr_admin *admin;
-    struct sr_certificates *certificates;
-};
-
+/* The paths are borrowed from @tls. */
 struct sr_tls_files sr_tls_files_of(const struct sr_config_tls *tls);
-
-/* Call it before the ports read their files, so that no change is missed. */
-void sr_renewal_open(struct sr_renewal *renewal, const struct sr_config *config);
-/* From now on the ports take new certificates. */
-void sr_renewal_start(struct sr_renewal *renewal, struct sr_rpc *rpc,
-                      const struct sr_consensus *consensus, struct sr_admin *admin);
-/* Call it before the ports are closed. The certificates can be asked for until sr_renewal_close. */
-void sr_renewal_stop(struct sr_renewal *renewal);
-void sr_renewal_close(struct sr_renewal *renewal);
+/* Read the files of all ports. @ret has NULL for a port without TLS, and for all after an error. */
+int sr_renewal_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
+                    struct sr_err *err);
+/* Free what that has read. */
+void sr_renewal_unload(struct sr_tls_bundle *bundles[SR_PORT_COUNT]);
+/* From now on the ports take new files. Call sr_certificates_stop before @admin stops. */
+void sr_renewal_start(struct sr_certificates *certificates, struct sr_admin *admin);
 
 #endif

@@ -118,14 +118,14 @@ static void put_scrub(struct sr_json *json, const struct sr_store_metrics *metri
 
 static void put_certificates(struct sr_json *json, const struct sr_certificates *certificates)
 {
-    struct sr_certificate_end ends[2 * SR_CERTIFICATE_PORTS_MAX];
+    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
     size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
     sr_json_line(json, " ");
     sr_json_begin(json, "certificates", '[');
     for (size_t i = 0; i < count; i++) {
         sr_json_begin(json, NULL, '{');
         sr_json_text(json, "port", ends[i].port);
-        sr_json_text(json, "certificate", ends[i].is_ca ? "ca" : "own");
+        sr_json_text(json, "certificate", ends[i].kind);
         sr_json_integer(json, "days_left", ends[i].days);
         sr_json_end(json, '}');
     }

@@ -44,6 +44,7 @@ strongroom_library(sr_api
         users_tick.c
         v1_member_status.c
         v1_members.c
+        v1_node.c
         v1_snapshots.c
         watch.c
         watch_access.c

@@ -11,6 +11,7 @@
 #include "node/api/internal.h"
 #include "node/api/method.h"
 #include "node/api/v1.h"
+#include "node/api/v1_node.h"
 #include "node/cluster/token.h"
 #include "proto/election.pb-c.h"
 #include "proto/health.pb-c.h"
@@ -113,6 +114,8 @@ static const struct service_method methods[] = {
      &etcdserverpb__auth_role_grant_permission_request__descriptor, service_auth_change, ROOT},
     {"/etcdserverpb.Auth/RoleRevokePermission",
      &etcdserverpb__auth_role_revoke_permission_request__descriptor, service_auth_change, ROOT},
+    {"/strongroom.v1.Node/TlsStatus", &strongroom__v1__tls_status_request__descriptor,
+     service_tls_status, ON_ANY | GUARDED},
     {"/strongroom.v1.Cluster/MemberStatus", &strongroom__v1__member_status_request__descriptor,
      service_member_status, ON_ANY},
     {"/strongroom.v1.Cluster/MemberAdd", &strongroom__v1__member_add_request__descriptor,

@@ -24,6 +24,7 @@ struct sr_service;
 struct sr_service_context {
     uint64_t cluster_id;
     uint64_t member_id;
+    const struct sr_config *config;
     const struct sr_initial_member *members; /* sorted by id */
     size_t member_count;
     struct sr_store *store;

@@ -120,7 +120,9 @@ static int ask_member(const struct sr_config *config, const char *address,
 {
     const struct sr_tls_files tls = {.certificate = config->peer.tls.certificate,
                                      .private_key = config->peer.tls.private_key,
-                                     .ca = config->peer.tls.ca};
+                                     .ca = config->peer.tls.ca,
+                                     .crl = config->peer.tls.crl,
+                                     .crl_warns = config->peer.tls.crl_warns};
     struct sr_bulk_options options = {.address = address,
                                       .purpose = STRONGROOM__HELLO__PURPOSE__JOIN,
                                       .feature_level = config->cluster.feature_level,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The configuration of a node: one YAML file, read once at the start. deploy/strongroom.yaml
- * documents every field. A field that is unknown or of the wrong type is refused; the error names
- * file, line and field.
+ * The configuration of a node: one YAML file, read at the start and at a reload.
+ * deploy/strongroom.yaml documents every field. A field that is unknown or of the wrong type is
+ * refused; the error names file, line and field.
  */
 #ifndef SR_NODE_CONFIG_CONFIG_H
 #define SR_NODE_CONFIG_CONFIG_H
@@ -20,6 +20,8 @@ struct sr_config_tls {
     char *certificate;
     char *private_key;
     char *ca;
+    char *crl;      /* revocation lists; NULL: none */
+    bool crl_warns; /* crl_expired is "warn", not "refuse" */
 };
 
 struct sr_config_member {
@@ -60,6 +62,8 @@ struct sr_config {
         unsigned preferred_zones_count;
         char **administrators; /* common names that may change the cluster; none given: all may */
         unsigned administrators_count;
+        char **sealers; /* common names that may seal; none given: the administrators by name */
+        unsigned sealers_count;
         unsigned zones_min;        /* how many zones the cluster must be able to lose; default 1 */
         unsigned replica_check_ms; /* default 60000 */
         unsigned feature_level;    /* default SR_FEATURE_LEVEL */

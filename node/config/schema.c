@@ -36,10 +36,16 @@ static const cyaml_strval_t truths[] = {
     {"No", false},    {"off", false},   {"disable", false}, {"0", false}};
 #define FIELD_BOOL(of, name) CYAML_FIELD_ENUM(#name, BY_NAME, of, name, truths, COUNT(truths))
 
+static const cyaml_strval_t expiries[] = {{"refuse", false}, {"warn", true}};
+
 static const cyaml_schema_field_t tls_fields[] = {
     CYAML_FIELD_STRING_PTR("certificate", REQUIRED, struct sr_config_tls, certificate, 1, TEXT_MAX),
     CYAML_FIELD_STRING_PTR("private_key", REQUIRED, struct sr_config_tls, private_key, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("ca", REQUIRED, struct sr_config_tls, ca, 1, TEXT_MAX), CYAML_FIELD_END};
+    CYAML_FIELD_STRING_PTR("ca", REQUIRED, struct sr_config_tls, ca, 1, TEXT_MAX),
+    CYAML_FIELD_STRING_PTR("crl", OPTIONAL, struct sr_config_tls, crl, 1, TEXT_MAX),
+    CYAML_FIELD_ENUM("crl_expired", BY_NAME, struct sr_config_tls, crl_warns, expiries,
+                     COUNT(expiries)),
+    CYAML_FIELD_END};
 
 static const cyaml_schema_value_t url_value = {
     CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 1, TEXT_MAX)};
@@ -81,6 +87,8 @@ static const cyaml_schema_field_t cluster_fields[] = {
     CYAML_FIELD_SEQUENCE("preferred_zones", OPTIONAL, CLUSTER, preferred_zones, &zone_value, 1,
                          SR_MEMBERS_MAX),
     CYAML_FIELD_SEQUENCE("administrators", OPTIONAL, CLUSTER, administrators, &zone_value, 1,
+                         SR_ADMINISTRATORS_MAX),
+    CYAML_FIELD_SEQUENCE("sealers", OPTIONAL, CLUSTER, sealers, &zone_value, 1,
                          SR_ADMINISTRATORS_MAX),
     CYAML_FIELD_UINT("zones_min", IF_GIVEN, CLUSTER, zones_min),
     CYAML_FIELD_UINT("replica_check_ms", IF_GIVEN, CLUSTER, replica_check_ms),

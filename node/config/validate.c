@@ -96,12 +96,14 @@ static int check_tls(const struct sr_config_source *source, const char *section,
     const struct {
         const char *field;
         const char *value;
-    } files[] = {
-        {"certificate", tls->certificate}, {"private_key", tls->private_key}, {"ca", tls->ca}};
+    } files[] = {{"certificate", tls->certificate},
+                 {"private_key", tls->private_key},
+                 {"ca", tls->ca},
+                 {"crl", tls->crl}};
     for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
         char path[SR_CONFIG_PATH_MAX];
         snprintf(path, sizeof(path), "%s.tls.%s", section, files[i].field);
-        if (check_path(source, path, files[i].value, err) != SR_OK) {
+        if (files[i].value != NULL && check_path(source, path, files[i].value, err) != SR_OK) {
             return SR_INVALID;
         }
     }

@@ -30,6 +30,8 @@
 struct sr_blocking {
     int fd;
     SSL *ssl;
+    struct sr_tls *tls; /* set when the handshake is done */
+    struct tls_review review;
     const atomic_bool *stop;
     bool is_broken;
     char server_name[SR_HOST_TEXT_MAX];
@@ -41,13 +43,28 @@ static uint64_t deadline_after(unsigned timeout_ms)
     return sr_clock_monotonic_ns() / 1000000 + timeout_ms;
 }
 
+/* SR_OK, or why the connection must end now. */
+static int may_go_on(struct sr_blocking *blocking, struct sr_err *err)
+{
+    if (atomic_load(blocking->stop)) {
+        return sr_err_set(err, SR_CLOSED, "the node is stopping");
+    }
+    if (blocking->tls != NULL && sr_tls_review(blocking->ssl, &blocking->review) != SR_TLS_GOOD) {
+        blocking->is_broken = true;
+        return sr_err_set(err, SR_NETWORK,
+                          "the certificate of the other side is no longer trusted");
+    }
+    return SR_OK;
+}
+
 /* Wait until the socket is ready for @events. */
-static int wait_for(const struct sr_blocking *blocking, short events, uint64_t deadline_ms,
+static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadline_ms,
                     struct sr_err *err)
 {
     for (;;) {
-        if (atomic_load(blocking->stop)) {
-            return sr_err_set(err, SR_CLOSED, "the node is stopping");
+        int status = may_go_on(blocking, err);
+        if (status != SR_OK) {
+            return status;
         }
         uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
         if (now_ms >= deadline_ms) {
@@ -220,6 +237,7 @@ int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *
         return status;
     }
     blocking->is_broken = false;
+    blocking->tls = sr_tls_reference(tls);
     *ret = blocking;
     return SR_OK;
 }
@@ -234,6 +252,7 @@ struct sr_blocking *blocking_take(int fd, SSL *ssl, const atomic_bool *stop)
     sr_address_format((struct sockaddr *)&peer, blocking->address);
     blocking->fd = fd;
     blocking->ssl = ssl;
+    blocking->tls = sr_tls_reference(SSL_get_app_data(ssl));
     blocking->stop = stop;
     sr_check(SSL_set_fd(ssl, fd) == 1); /* frees the stream's BIO */
     return blocking;
@@ -252,13 +271,10 @@ int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsig
         ERR_clear_error();
         int done = SSL_read_ex(blocking->ssl, (char *)out + filled, size - filled, &got);
         filled += got;
-        if (done != 1) {
-            int status = wait_or_explain(blocking, done, deadline_ms, err);
-            if (status != SR_OK) {
-                return status;
-            }
-        } else if (atomic_load(blocking->stop)) {
-            return sr_err_set(err, SR_CLOSED, "the node is stopping");
+        int status = done == 1 ? may_go_on(blocking, err)
+                               : wait_or_explain(blocking, done, deadline_ms, err);
+        if (status != SR_OK) {
+            return status;
         }
     }
     return SR_OK;
@@ -278,13 +294,10 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
         ERR_clear_error();
         int done = SSL_write_ex(blocking->ssl, (const char *)data + sent, piece, &taken);
         sent += taken;
-        if (done != 1) {
-            int status = wait_or_explain(blocking, done, deadline_ms, err);
-            if (status != SR_OK) {
-                return status;
-            }
-        } else if (atomic_load(blocking->stop)) {
-            return sr_err_set(err, SR_CLOSED, "the node is stopping");
+        int status = done == 1 ? may_go_on(blocking, err)
+                               : wait_or_explain(blocking, done, deadline_ms, err);
+        if (status != SR_OK) {
+            return status;
         }
     }
     return SR_OK;
@@ -333,6 +346,7 @@ void sr_blocking_close(struct sr_blocking *blocking)
     }
     ERR_clear_error();
     SSL_free(blocking->ssl);
+    sr_tls_free(blocking->tls);
     if (blocking->fd >= 0) {
         close(blocking->fd);
     }

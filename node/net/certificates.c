@@ -1,47 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A file has changed when its device, inode, size or time of change has. That is cheap to ask every
- * few seconds, and it also notices a file that was replaced by an older one.
+ * Gives the ports new bundles, when their files change or at a reload, and warns before they end.
  */
 #include "node/net/certificates.h"
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/net/tls_ends.h"
 
-#define LOOK_EVERY_MS 5000
-#define DAY_S         86400
-#define WARNING_DAYS  30
-
-/* What a file was when we read it. */
-struct seen {
-    dev_t device;
-    ino_t inode;
-    off_t size;
-    struct timespec changed;
-};
+#define LOOK_EVERY_MS     5000
+#define DAY_S             86400
+#define WARNING_DAYS      30
+#define LIST_WARNING_DAYS 2 /* many CAs write lists for a week */
 
 struct port {
-    struct sr_certificate_port options;
-    struct seen seen[3];
-    _Atomic int64_t own_end_s;
-    _Atomic int64_t ca_end_s;
-    int64_t warned_day;              /* the last day with a warning, counted from 1970 */
+    struct sr_tls_port *tls;
     char complaint[SR_ERR_TEXT_MAX]; /* the last failure that was logged */
 };
 
 struct sr_certificates {
-    struct port ports[SR_CERTIFICATE_PORTS_MAX];
-    size_t count;
+    struct port ports[SR_PORT_COUNT];
+    pthread_mutex_t changing; /* held while ports get bundles; guards the next two */
+    int64_t warned_day;       /* the last day with warnings, counted from 1970 */
+    size_t warned_ended;      /* how many had ended then */
+    sr_certificates_renew *renew_admin;
     void *arg;
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -64,14 +52,22 @@ static int64_t days_until(int64_t end_s)
 }
 
 size_t sr_certificates_ends(const struct sr_certificates *certificates,
-                            struct sr_certificate_end out[2 * SR_CERTIFICATE_PORTS_MAX])
+                            struct sr_certificate_end out[SR_CERTIFICATE_ENDS_MAX])
 {
     size_t count = 0;
-    for (size_t i = 0; i < certificates->count; i++) {
-        const struct port *port = &certificates->ports[i];
-        const char *name = port->options.name;
-        out[count++] = (struct sr_certificate_end){name, false, days_until(port->own_end_s)};
-        out[count++] = (struct sr_certificate_end){name, true, days_until(port->ca_end_s)};
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        if (certificates->ports[i].tls == NULL) {
+            continue;
+        }
+        struct sr_tls_bundle *bundle = sr_tls_port_get(certificates->ports[i].tls);
+        struct sr_tls_ends ends = sr_tls_bundle_ends(bundle);
+        sr_tls_bundle_free(bundle);
+        const char *name = sr_port_name(i);
+        out[count++] = (struct sr_certificate_end){name, "own", days_until(ends.own)};
+        out[count++] = (struct sr_certificate_end){name, "ca", days_until(ends.ca)};
+        if (ends.crl != INT64_MAX) {
+            out[count++] = (struct sr_certificate_end){name, "crl", days_until(ends.crl)};
+        }
     }
     return count;
 }
@@ -79,8 +75,11 @@ size_t sr_certificates_ends(const struct sr_certificates *certificates,
 bool sr_certificate_warning(const struct sr_certificate_end *end,
                             char out[SR_CERTIFICATE_WARNING_BYTES])
 {
-    const char *which = end->is_ca ? "CA certificate" : "certificate";
-    if (end->days >= WARNING_DAYS) {
+    bool is_list = strcmp(end->kind, "crl") == 0;
+    const char *which = is_list                        ? "revocation list"
+                        : strcmp(end->kind, "ca") == 0 ? "CA certificate"
+                                                       : "certificate";
+    if (end->days >= (is_list ? LIST_WARNING_DAYS : WARNING_DAYS)) {
         return false;
     }
     if (end->days < 0) {
@@ -96,76 +95,112 @@ bool sr_certificate_warning(const struct sr_certificate_end *end,
 
 static void warn_daily(struct sr_certificates *certificates)
 {
-    struct sr_certificate_end ends[2 * SR_CERTIFICATE_PORTS_MAX];
+    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
     size_t count = sr_certificates_ends(certificates, ends);
     int64_t today = now_s() / DAY_S;
+    size_t ended = 0;
+    for (size_t i = 0; i < count; i++) {
+        ended += ends[i].days < 0;
+    }
+    if (certificates->warned_day == today && certificates->warned_ended == ended) {
+        return;
+    }
+    certificates->warned_day = today;
+    certificates->warned_ended = ended;
     char text[SR_CERTIFICATE_WARNING_BYTES];
     for (size_t i = 0; i < count; i++) {
-        struct port *port = &certificates->ports[i / 2];
-        if (port->warned_day != today && sr_certificate_warning(&ends[i], text)) {
-            const struct sr_tls_files *files = &port->options.files;
+        if (sr_certificate_warning(&ends[i], text)) {
             sr_log(ends[i].days < 0 ? SR_LOG_ERROR : SR_LOG_WARN, "certificates", text,
-                   "file=\"%s\" days=%" PRId64, ends[i].is_ca ? files->ca : files->certificate,
-                   ends[i].days);
-        }
-        if (i % 2 == 1) {
-            port->warned_day = today;
+                   "days=%" PRId64, ends[i].days);
         }
     }
 }
 
-/* ---- Watching ---- */
+/* ---- Changing ---- */
 
-static void look_at(const struct sr_tls_files *files, struct seen out[3])
+/* Only the admin port can fail. */
+static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
+                       struct sr_tls_bundle *bundle, bool *ret_changed, struct sr_err *err)
 {
-    const char *const paths[3] = {files->certificate, files->private_key, files->ca};
-    memset(out, 0, 3 * sizeof(out[0]));
-    for (size_t i = 0; i < 3; i++) {
-        struct stat file;
-        if (stat(paths[i], &file) == 0) {
-            out[i].device = file.st_dev;
-            out[i].inode = file.st_ino;
-            out[i].size = file.st_size;
-            out[i].changed = file.st_ctim; /* also when an older file is moved here */
-        }
+    struct port *port = &certificates->ports[which];
+    struct sr_tls_bundle *old = sr_tls_port_get(port->tls);
+    bool changed = !sr_tls_bundle_equals(old, bundle);
+    sr_tls_bundle_free(old);
+    if (changed && which == SR_PORT_ADMIN &&
+        certificates->renew_admin(certificates->arg, bundle, err) != SR_OK) {
+        return sr_err_prefix(err, "admin.tls");
     }
+    sr_tls_port_set(port->tls, sr_tls_bundle_reference(bundle));
+    port->complaint[0] = '\0';
+    if (changed) {
+        certificates->warned_day = 0;
+        sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
+               sr_port_name(which), days_until(sr_tls_bundle_ends(bundle).own));
+    }
+    *ret_changed = changed;
+    return SR_OK;
 }
 
-static void note_ends(struct port *port)
+int sr_certificates_replace(struct sr_certificates *certificates,
+                            struct sr_tls_bundle *bundles[SR_PORT_COUNT],
+                            bool ret_changed[SR_PORT_COUNT], struct sr_err *err)
 {
-    struct sr_tls_ends ends;
-    struct sr_err err = {0};
-    if (sr_tls_files_end(&port->options.files, &ends, &err) == SR_OK) {
-        atomic_store(&port->own_end_s, ends.own);
-        atomic_store(&port->ca_end_s, ends.ca);
+    int status = SR_OK;
+    pthread_mutex_lock(&certificates->changing);
+    for (int i = SR_PORT_ADMIN; i >= 0 && status == SR_OK; i--) {
+        if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
+            status = take_bundle(certificates, (enum sr_port)i, bundles[i], &ret_changed[i], err);
+        }
     }
+    pthread_mutex_unlock(&certificates->changing);
+    return status;
+}
+
+/* A mistake must not reach all nodes at once (decision 0035). */
+static int check_no_worse(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
+                          struct sr_err *err)
+{
+    const char *fault =
+        sr_tls_bundle_chain_fault(old) == NULL ? sr_tls_bundle_chain_fault(fresh) : NULL;
+    if (fault == NULL && sr_tls_bundle_fault(old, NULL) == NULL) {
+        fault = sr_tls_bundle_fault(fresh, NULL);
+    }
+    return fault == NULL ? SR_OK
+                         : sr_err_set(err, SR_REFUSED, "certificate %s: %s",
+                                      sr_tls_bundle_files(fresh)->certificate, fault);
 }
 
 /* Certificate and key are written one after the other, so at first they may not fit each other.
  * Then the port keeps what it has, and we try again next time. */
-static void renew_if_changed(struct sr_certificates *certificates, struct port *port)
+static void renew_if_changed(struct sr_certificates *certificates, enum sr_port which)
 {
-    struct seen now[3];
-    look_at(&port->options.files, now);
-    if (memcmp(now, port->seen, sizeof(now)) == 0) {
-        return;
-    }
+    struct port *port = &certificates->ports[which];
+    struct sr_tls_bundle *old = sr_tls_port_get(port->tls);
+    struct sr_tls_bundle *fresh = NULL;
     struct sr_err err = {0};
-    if (port->options.renew(certificates->arg, &err) != SR_OK) {
-        if (strcmp(err.text, port->complaint) != 0) {
-            (void)snprintf(port->complaint, sizeof(port->complaint), "%s", err.text);
-            sr_log(SR_LOG_WARN, "certificates",
-                   "new files cannot be used yet, going on with the old", "port=%s reason=\"%s\"",
-                   port->options.name, err.text);
-        }
-        return;
+    bool is_current = !sr_tls_bundle_is_stale(old) ||
+                      (sr_tls_bundle_load(sr_tls_bundle_files(old), &fresh, &err) == SR_OK &&
+                       check_no_worse(old, fresh, &err) == SR_OK &&
+                       take_bundle(certificates, which, fresh, &(bool){false}, &err) == SR_OK);
+    if (!is_current && strcmp(err.text, port->complaint) != 0) {
+        (void)snprintf(port->complaint, sizeof(port->complaint), "%s", err.text);
+        sr_log(SR_LOG_WARN, "certificates", "new files cannot be used yet, going on with the old",
+               "port=%s reason=\"%s\"", sr_port_name(which), err.text);
     }
-    memcpy(port->seen, now, sizeof(now));
-    port->complaint[0] = '\0';
-    port->warned_day = 0;
-    note_ends(port);
-    sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
-           port->options.name, days_until(port->own_end_s));
+    sr_tls_bundle_free(fresh);
+    sr_tls_bundle_free(old);
+}
+
+void sr_certificates_look(struct sr_certificates *certificates)
+{
+    pthread_mutex_lock(&certificates->changing);
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        if (certificates->ports[i].tls != NULL) {
+            renew_if_changed(certificates, i);
+        }
+    }
+    warn_daily(certificates);
+    pthread_mutex_unlock(&certificates->changing);
 }
 
 static void *watch_certificates(void *arg)
@@ -174,10 +209,7 @@ static void *watch_certificates(void *arg)
     pthread_mutex_lock(&certificates->mutex);
     while (!certificates->is_stopping) {
         pthread_mutex_unlock(&certificates->mutex);
-        for (size_t i = 0; i < certificates->count; i++) {
-            renew_if_changed(certificates, &certificates->ports[i]);
-        }
-        warn_daily(certificates);
+        sr_certificates_look(certificates);
         uint64_t until_ns = sr_clock_monotonic_ns() + LOOK_EVERY_MS * UINT64_C(1000000);
         pthread_mutex_lock(&certificates->mutex);
         while (!certificates->is_stopping &&
@@ -190,20 +222,25 @@ static void *watch_certificates(void *arg)
 
 /* ---- Up and down ---- */
 
-struct sr_certificates *sr_certificates_new(const struct sr_certificate_port *ports, size_t count,
-                                            void *arg)
+const char *sr_port_name(enum sr_port port)
 {
-    sr_check(count <= SR_CERTIFICATE_PORTS_MAX);
+    static const char *const names[SR_PORT_COUNT] = {"client", "peer", "admin"};
+    return names[port];
+}
+
+struct sr_tls_port *sr_certificates_port(const struct sr_certificates *certificates,
+                                         enum sr_port port)
+{
+    return certificates->ports[port].tls;
+}
+
+struct sr_certificates *sr_certificates_new(struct sr_tls_bundle *bundles[SR_PORT_COUNT])
+{
     struct sr_certificates *certificates = sr_zalloc(sizeof(*certificates));
-    certificates->count = count;
-    certificates->arg = arg;
-    for (size_t i = 0; i < count; i++) {
-        struct port *port = &certificates->ports[i];
-        sr_check(ports[i].renew != NULL);
-        port->options = ports[i];
-        look_at(&port->options.files, port->seen);
-        note_ends(port);
+    for (size_t i = 0; i < SR_PORT_COUNT; i++) {
+        certificates->ports[i].tls = bundles[i] == NULL ? NULL : sr_tls_port_new(bundles[i]);
     }
+    sr_check(pthread_mutex_init(&certificates->changing, NULL) == 0);
     pthread_condattr_t attributes;
     sr_check(pthread_condattr_init(&attributes) == 0);
     sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
@@ -213,8 +250,11 @@ struct sr_certificates *sr_certificates_new(const struct sr_certificate_port *po
     return certificates;
 }
 
-void sr_certificates_start(struct sr_certificates *certificates)
+void sr_certificates_start(struct sr_certificates *certificates, sr_certificates_renew *renew_admin,
+                           void *arg)
 {
+    certificates->renew_admin = renew_admin;
+    certificates->arg = arg;
     sr_check(!certificates->is_running && !certificates->is_stopping);
     sr_check(pthread_create(&certificates->thread, NULL, watch_certificates, certificates) == 0);
     pthread_setname_np(certificates->thread, "sr-certificates");
@@ -223,7 +263,7 @@ void sr_certificates_start(struct sr_certificates *certificates)
 
 void sr_certificates_stop(struct sr_certificates *certificates)
 {
-    if (!certificates->is_running) {
+    if (certificates == NULL || !certificates->is_running) {
         return;
     }
     certificates->is_running = false;
@@ -240,6 +280,10 @@ void sr_certificates_free(struct sr_certificates *certificates)
         return;
     }
     sr_check(!certificates->is_running);
+    for (size_t i = 0; i < SR_PORT_COUNT; i++) {
+        sr_tls_port_free(certificates->ports[i].tls);
+    }
+    pthread_mutex_destroy(&certificates->changing);
     pthread_cond_destroy(&certificates->changed);
     pthread_mutex_destroy(&certificates->mutex);
     sr_free(certificates);

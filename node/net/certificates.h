@@ -12,37 +12,46 @@
 #include <stdint.h>
 
 #include "base/err.h"
-#include "node/net/tls.h"
+#include "node/net/tls_bundle.h"
 
 struct sr_certificates;
 
-struct sr_certificate_port {
-    const char *name; /* "client" */
-    struct sr_tls_files files;
-    /* Load the files as they are now. When it fails, the port must keep the certificate that it
-     * has; renew is called again later. Called on the thread that watches. */
-    int (*renew)(void *arg, struct sr_err *err);
-};
+enum sr_port { SR_PORT_CLIENT, SR_PORT_PEER, SR_PORT_ADMIN, SR_PORT_COUNT };
+#define SR_CERTIFICATE_ENDS_MAX (3 * SR_PORT_COUNT)
 
-#define SR_CERTIFICATE_PORTS_MAX 3
+/* "client" */
+const char *sr_port_name(enum sr_port port);
 
-/* Remembers what the files look like, so call it before the ports read them. Otherwise a change in
- * between would go unnoticed. @ports is copied; the texts in it must live as long as the result. */
-struct sr_certificates *sr_certificates_new(const struct sr_certificate_port *ports, size_t count,
-                                            void *arg);
+/* Takes over @bundles. NULL among them: that port has no TLS. */
+struct sr_certificates *sr_certificates_new(struct sr_tls_bundle *bundles[SR_PORT_COUNT]);
+/* For sr_tls_files.port. NULL: @port has no TLS. */
+struct sr_tls_port *sr_certificates_port(const struct sr_certificates *certificates,
+                                         enum sr_port port);
+/* Give the ports @bundles, which stay the caller's: all, or after an error none. NULL among them
+ * leaves that port alone. Sets @ret_changed where the content differs. Any thread; blocks. */
+int sr_certificates_replace(struct sr_certificates *certificates,
+                            struct sr_tls_bundle *bundles[SR_PORT_COUNT],
+                            bool ret_changed[SR_PORT_COUNT], struct sr_err *err);
+/* Read the files that have changed, and take them unless they are worse than those in use. The
+ * thread does this. */
+void sr_certificates_look(struct sr_certificates *certificates);
+/* The admin port has another TLS library, and must be told. If this fails, it keeps what it has. */
+typedef int sr_certificates_renew(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err);
 /* Start and stop the thread that watches; each at most once. */
-void sr_certificates_start(struct sr_certificates *certificates);
+void sr_certificates_start(struct sr_certificates *certificates, sr_certificates_renew *renew_admin,
+                           void *arg);
 void sr_certificates_stop(struct sr_certificates *certificates);
 void sr_certificates_free(struct sr_certificates *certificates); /* NULL is fine */
 
 struct sr_certificate_end {
     const char *port;
-    bool is_ca;
-    int64_t days; /* whole days that are left; negative: it has ended */
+    const char *kind; /* "own", "ca", "crl" */
+    int64_t days;     /* whole days that are left; negative: it has ended */
 };
-/* When the certificates end: two entries for each port. Returns how many. Any thread. */
+/* When the certificates end: two entries for each port, and one for its revocation lists. Returns
+ * how many. Any thread. */
 size_t sr_certificates_ends(const struct sr_certificates *certificates,
-                            struct sr_certificate_end out[2 * SR_CERTIFICATE_PORTS_MAX]);
+                            struct sr_certificate_end out[SR_CERTIFICATE_ENDS_MAX]);
 /* Writes "the certificate of the client port ends in 12 days". False when there is nothing to warn
  * about: it ends in 30 days or later. */
 #define SR_CERTIFICATE_WARNING_BYTES 96

@@ -103,4 +103,8 @@ bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
 /* Address of the other side for logs, "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
 
+/* What the CAs and revocation lists that the port has now say of the other side. It is cheap: ask
+ * at each tick. A stream whose certificate is revoked ends here, or before it reads again. */
+enum sr_tls_standing sr_stream_standing(struct sr_stream *stream);
+
 #endif

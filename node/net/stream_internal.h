@@ -23,6 +23,7 @@
 
 #include "node/net/address.h"
 #include "node/net/stream.h"
+#include "node/net/tls_internal.h"
 
 /* How long CLOSING may take: with data to deliver, and with nothing but a refusal. */
 #define STREAM_CLOSE_TIMEOUT_MS  5000
@@ -43,6 +44,7 @@ struct sr_stream {
     uv_shutdown_t shutdown;
     SSL *ssl;
     struct sr_tls *tls;
+    struct tls_review review;
     struct sr_stream_events events;
     void *arg;
     enum stream_state state;

@@ -114,6 +114,7 @@ void stream_process(struct sr_stream *stream)
     if (stream->state == STREAM_SHAKING && !handshake_step(stream)) {
         return;
     }
+    (void)sr_stream_standing(stream);
     while (stream->state == STREAM_OPEN && !stream->is_paused && read_step(stream)) {
     }
     /* OpenSSL answers some messages by itself, such as key updates. */

@@ -139,3 +139,12 @@ bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32])
 {
     return sr_tls_peer_key(stream->ssl, ret_key);
 }
+
+enum sr_tls_standing sr_stream_standing(struct sr_stream *stream)
+{
+    if (stream->state == STREAM_OPEN &&
+        sr_tls_review(stream->ssl, &stream->review) == SR_TLS_REVOKED) {
+        stream_abort(stream, SR_REFUSED, "TLS: the certificate of the other side was revoked");
+    }
+    return stream->review.standing;
+}

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * TLS contexts, from which connections are made. They allow TLS 1.3 only (RFC 8446), and both sides
- * must show a certificate of the cluster's CA.
+ * must show a certificate of the port's CA.
  */
 #ifndef SR_NODE_NET_TLS_H
 #define SR_NODE_NET_TLS_H
@@ -16,7 +16,15 @@ struct sr_tls_files {
     const char *certificate; /* PEM chain, the node's own first */
     const char *private_key; /* PEM; a file that others may read is refused */
     const char *ca;          /* PEM: who issues the certificates that are accepted */
+    const char *crl;         /* PEM: revocation lists of those CAs; NULL: none */
+    bool crl_warns;          /* an expired list does not refuse all certificates of its CA */
+    /* If set, no file is read: contexts follow what this port has loaded (tls_bundle.h). It must
+     * outlive them. */
+    struct sr_tls_port *port;
 };
+
+/* What has become of a certificate since its handshake. */
+enum sr_tls_standing { SR_TLS_GOOD, SR_TLS_CA_DROPPED, SR_TLS_REVOKED };
 
 /* The accepting side. @alpn names the protocols that it speaks, the best first, with commas between
  * them; NULL: any. A client must offer one of them, or the handshake fails with
@@ -28,16 +36,6 @@ int sr_tls_server_new(const struct sr_tls_files *files, const char *alpn, bool r
 /* The connecting side. Errors as above. */
 int sr_tls_client_new(const struct sr_tls_files *files, const char *alpn, struct sr_tls **ret,
                       struct sr_err *err);
-/* Read the files of @tls again. Connections that begin from now on use them. Any thread. After an
- * error nothing has changed. Errors as above, and SR_REFUSED: the new certificate has ended or is
- * not of the CA, while the one in use is good. */
-int sr_tls_renew(struct sr_tls *tls, struct sr_err *err);
-/* Why the CA of @tls refuses its own certificate, as a static text; or NULL. Any thread. */
-const char *sr_tls_chain_fault(struct sr_tls *tls);
-/* Whether its own certificate has begun and not ended. Any thread. */
-bool sr_tls_is_valid_now(struct sr_tls *tls);
-/* Whether the other side will find @name in that certificate. Any thread. */
-bool sr_tls_has_dns_name(struct sr_tls *tls, const char *name);
 void sr_tls_free(struct sr_tls *tls); /* NULL is fine; streams have references of their own */
 
 #endif

@@ -10,16 +10,47 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "node/net/tls.h"
+#include "node/net/tls_bundle.h"
+
+#define TLS_FILE_COUNT 4
+
+/* What a file was when we read it. */
+struct tls_stamp {
+    dev_t device;
+    ino_t inode;
+    off_t size;
+    struct timespec changed;
+};
+
+struct sr_tls_bundle {
+    atomic_uint references;
+    char *paths[TLS_FILE_COUNT];
+    struct sr_tls_files files; /* points into paths */
+    struct tls_stamp stamps[TLS_FILE_COUNT];
+    SSL_CTX *ctx; /* for both sides; it has ticket keys of its own */
+    STACK_OF(X509) * chain;
+    STACK_OF(X509) * cas;
+    STACK_OF(X509_CRL) * lists;
+    STACK_OF(X509) * list_issuers; /* one for each list; borrowed from cas and chain */
+};
+
+struct sr_tls_port {
+    pthread_mutex_t mutex;
+    struct sr_tls_bundle *bundle; /* under the mutex */
+    atomic_uint changes;          /* of the bundle */
+};
+
+/* What a connection remembers of the last look at the other side's certificate. */
+struct tls_review {
+    unsigned changes;
+    enum sr_tls_standing standing;
+};
 
 struct sr_tls {
-    pthread_mutex_t mutex;
-    SSL_CTX *ctx; /* under the mutex */
+    struct sr_tls_port *port;
+    bool owns_port;
     bool is_server;
     bool resumption;
-    char *certificate; /* this and the next two are paths of files */
-    char *private_key;
-    char *ca;
     atomic_uint references;  /* the owner's, and one for each stream */
     unsigned char alpn[256]; /* as on the wire: length, name, length, name, ... */
     unsigned alpn_size;
@@ -29,6 +60,24 @@ struct sr_tls *sr_tls_reference(struct sr_tls *tls);
 /* The SSL object for a new connection, with the newest certificate. */
 SSL *sr_tls_session(struct sr_tls *tls);
 
+/* Give @ctx the versions, suites and callbacks of all our connections. */
+void sr_tls_set_rules(SSL_CTX *ctx);
+
+/* tls_revocation.c */
+/* Read the lists of @bundle, whose certificates are there. */
+int sr_tls_load_lists(struct sr_tls_bundle *bundle, struct sr_err *err);
+/* X509_V_OK, or why the lists refuse a new connection with @chain. */
+int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain);
+/* The same for the other side of @ssl, by what its port has now; and whether its CA is still there.
+ */
+int sr_tls_peer_verdict(const SSL *ssl);
+/* As sr_stream_standing. @review begins as zeros. */
+enum sr_tls_standing sr_tls_review(const SSL *ssl, struct tls_review *review);
+
+/* tls_ends.c */
+/* Seconds since 1970; 0 for NULL and for what is no time. */
+int64_t sr_tls_seconds(const ASN1_TIME *time);
+
 /* tls_peer.c */
 /* For a client, before its handshake: the server's certificate must have the DNS name @name. */
 void sr_tls_expect(SSL *ssl, const char *name);
@@ -37,6 +86,8 @@ int sr_tls_explain(SSL *ssl, const char *server_name, struct sr_err *err);
 /* After the handshake: check that the other side is who it must be. SR_OK or SR_REFUSED. */
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err);
+/* Whether the other side will find @name in @certificate. */
+bool sr_tls_has_dns_name(X509 *certificate, const char *name);
 /* As sr_stream_speaks. */
 bool sr_tls_speaks(const SSL *ssl, const char *protocol);
 /* As sr_stream_peer_has_dns_name and sr_stream_peer_key. */

@@ -56,6 +56,9 @@ int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *serv
         return sr_err_set(err, SR_REFUSED, "TLS: the other side showed no certificate");
     }
     long verify = SSL_get_verify_result(ssl);
+    if (verify == X509_V_OK) { /* the session may be resumed, or older than a reload */
+        verify = sr_tls_peer_verdict(ssl);
+    }
     if (verify != X509_V_OK) {
         return describe_verify(verify, server_name, err);
     }
@@ -74,7 +77,7 @@ bool sr_tls_speaks(const SSL *ssl, const char *protocol)
     return size == strlen(protocol) && memcmp(chosen, protocol, size) == 0;
 }
 
-static bool has_dns_name(X509 *certificate, const char *name)
+bool sr_tls_has_dns_name(X509 *certificate, const char *name)
 {
     /* With a leading dot OpenSSL would accept any name below that domain. */
     if (certificate == NULL || name[0] == '\0' || name[0] == '.') {
@@ -87,15 +90,7 @@ static bool has_dns_name(X509 *certificate, const char *name)
 
 bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name)
 {
-    return has_dns_name(SSL_get0_peer_certificate(ssl), name);
-}
-
-bool sr_tls_has_dns_name(struct sr_tls *tls, const char *name)
-{
-    pthread_mutex_lock(&tls->mutex);
-    bool has = has_dns_name(SSL_CTX_get0_certificate(tls->ctx), name);
-    pthread_mutex_unlock(&tls->mutex);
-    return has;
+    return sr_tls_has_dns_name(SSL_get0_peer_certificate(ssl), name);
 }
 
 bool sr_tls_peer_key(const SSL *ssl, uint8_t ret_key[32])

@@ -25,9 +25,9 @@ struct sr_bulk_options {
     const char *address; /* host:port */
     Strongroom__Hello__Purpose purpose;
     uint32_t feature_level;
-    unsigned connect_ms;            /* timeout until TLS is up; 0: ten seconds */
-    const struct sr_tls_files *tls; /* read each time, so a renewed certificate counts at once */
-    const atomic_bool *stop;        /* see node/net/blocking.h */
+    unsigned connect_ms; /* timeout until TLS is up; 0: ten seconds */
+    const struct sr_tls_files *tls;
+    const atomic_bool *stop; /* see node/net/blocking.h */
 };
 
 /* Connect, say hello and read the answer. Errors as for sr_blocking_connect; SR_REMOVED when the

@@ -290,6 +290,10 @@ void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns)
     if (outgoing->state != OUTGOING_UP) {
         return;
     }
+    if (sr_stream_standing(outgoing->stream) != SR_TLS_GOOD) {
+        drop_link(outgoing, &(struct sr_err){SR_NETWORK, "its certificate is no longer trusted"});
+        return;
+    }
     /* On a slow line with much to send, pongs come late. While its backlog shrinks, the link is
      * alive. Without a backlog, sent bytes prove nothing: the kernel's buffer takes them for long
      * after the other side is gone. */

@@ -239,12 +239,6 @@ void sr_peers_flush(struct sr_peers *peers)
     }
 }
 
-int sr_peers_renew_tls(const struct sr_peers *peers, struct sr_err *err)
-{
-    int status = sr_tls_renew(peers->server_tls, err);
-    return status == SR_OK ? sr_tls_renew(peers->client_tls, err) : status;
-}
-
 bool sr_peers_is_up(const struct sr_peers *peers, uint64_t member)
 {
     const struct member *to = members_find(peers, member);

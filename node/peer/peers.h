@@ -108,10 +108,6 @@ unsigned sr_peers_level(const struct sr_peers *peers, uint64_t member);
 /* Any thread: the incarnation of the data directory that @member came with; 0: not known. */
 uint64_t sr_peers_incarnation(const struct sr_peers *peers, uint64_t member);
 
-/* Read certificate, key and CA again; see sr_tls_renew. Any thread, before sr_peers_close. Links
- * that are up stay up. */
-int sr_peers_renew_tls(const struct sr_peers *peers, struct sr_err *err);
-
 /* Longest name and address of a member, with the 0. */
 #define SR_PEER_NAME_MAX    256
 #define SR_PEER_ADDRESS_MAX 272

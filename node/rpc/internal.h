@@ -321,7 +321,7 @@ void rpc_metrics_close(struct sr_rpc_metrics *metrics);
 struct sr_rpc {
     struct sr_rpc_metrics metrics;
     struct sr_tls *tls;
-    size_t connections_max;
+    atomic_size_t connections_max;
     struct sr_gauge admitted;            /* connections with a certificate */
     struct sr_gauge held[SR_HOST_SLOTS]; /* the same for each host */
     struct rpc_acceptor acceptor;

@@ -22,6 +22,7 @@
 #define CONTROL_COUNT_MAX 65536
 /* At the end, connections get this long to take what is queued for them. */
 #define STOP_GRACE_NS         (1000ULL * 1000000ULL)
+#define DROPPED_CA_GRACE_NS   (3000ULL * 1000000ULL)
 #define COMPLAINT_INTERVAL_NS (1000ULL * 1000000ULL)
 
 static void wake_loop(void *arg)
@@ -206,6 +207,20 @@ void rpc_loop_arm(struct rpc_loop *loop)
     uv_timer_start(&loop->deadline_timer, on_deadline, left_ns / 1000000 + 1, 0);
 }
 
+/* A client whose CA was dropped may have a new certificate already. So it is asked to connect anew,
+ * and its calls get a moment to end. One that is revoked gets none: its stream ends by itself. */
+static void review_certificate(struct rpc_connection *connection, uint64_t now_ns)
+{
+    if (connection->closing || sr_stream_standing(connection->stream) != SR_TLS_CA_DROPPED) {
+        return;
+    }
+    if (connection->greeted && connection->drain == RPC_DRAIN_NO) {
+        rpc_connection_drain(connection);
+    } else if (!connection->greeted || now_ns > connection->drain_ns + DROPPED_CA_GRACE_NS) {
+        rpc_connection_refuse(connection, "its CA is no longer trusted");
+    }
+}
+
 static void on_tick(uv_timer_t *timer)
 {
     struct rpc_loop *loop = timer->data;
@@ -214,6 +229,7 @@ static void on_tick(uv_timer_t *timer)
     rpc_budget_press(loop, now_ns);
     for (struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
         rpc_connection_tick(at, now_ns);
+        review_certificate(at, now_ns);
         if (loop->stopping && now_ns - loop->stopping_ns > STOP_GRACE_NS) {
             rpc_connection_shut(at, true);
         }

@@ -89,8 +89,8 @@ void sr_rpc_start(struct sr_rpc *rpc);
 void sr_rpc_drain(struct sr_rpc *rpc, unsigned timeout_ms);
 /* Close what is left, stop and join the threads. Handlers get on_cancel for open calls. */
 void sr_rpc_stop(struct sr_rpc *rpc);
-/* Read certificate, key and CA again; see sr_tls_renew. Any thread. */
-int sr_rpc_renew_tls(struct sr_rpc *rpc, struct sr_err *err);
+/* Connections that are open stay, even beyond the new limit. Any thread. */
+void sr_rpc_set_connections_max(struct sr_rpc *rpc, size_t connections_max);
 /* Call it after sr_rpc_stop; NULL is fine. The handlers get the last mail, on this thread. */
 void sr_rpc_free(struct sr_rpc *rpc);
 

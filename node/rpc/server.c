@@ -129,9 +129,9 @@ void sr_rpc_stop(struct sr_rpc *rpc)
     rpc->running = false;
 }
 
-int sr_rpc_renew_tls(struct sr_rpc *rpc, struct sr_err *err)
+void sr_rpc_set_connections_max(struct sr_rpc *rpc, size_t connections_max)
 {
-    return sr_tls_renew(rpc->tls, err);
+    atomic_store(&rpc->connections_max, connections_max);
 }
 
 void sr_rpc_free(struct sr_rpc *rpc)

@@ -11,7 +11,6 @@
 
 struct sr_snapshots {
     struct sr_snapshots_options options;
-    struct sr_tls_files tls;
     _Atomic(struct sr_consensus *) consensus;
     struct sr_snapshot_sender *sender;
     _Atomic(struct sr_snapshot_receiver *) receiver; /* NULL: there is no consensus yet */
@@ -64,10 +63,7 @@ static void on_complete(void *arg)
 struct sr_snapshots *sr_snapshots_start(const struct sr_snapshots_options *options)
 {
     struct sr_snapshots *snapshots = sr_zalloc(sizeof(*snapshots));
-    const struct sr_config_tls *tls = &options->config->peer.tls;
     snapshots->options = *options;
-    snapshots->tls = (struct sr_tls_files){
-        .certificate = tls->certificate, .private_key = tls->private_key, .ca = tls->ca};
     struct sr_snapshot_sender_options sender = {
         .store = options->store,
         .bytes_per_second = options->config->image.bytes_per_second,
@@ -91,7 +87,7 @@ void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consen
         .map_bytes = config->storage.map_bytes,
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .feature_level = snapshots->options.feature_level,
-        .tls = &snapshots->tls,
+        .tls = &snapshots->options.tls,
         .stage = stage,
         .complete = complete,
         .discard = discard,

@@ -17,6 +17,7 @@ struct sr_snapshots;
 struct sr_snapshots_options {
     const struct sr_config *config;
     const struct sr_datadir *dir;
+    struct sr_tls_files tls; /* of the peer port */
     struct sr_store *store;
     uint32_t feature_level;
     /* The node must restart, which installs the snapshot. Called on the receiver's thread. */

@@ -77,13 +77,14 @@ static void load_config(const uint8_t *data, size_t size)
     }
 }
 
-/* As the certificate, the key or the CA, by the next byte; the other two are good ones. */
+/* As the certificate, the key, the CA or the revocation list, by the next byte; the others are good
+ * ones. */
 static void load_tls(const uint8_t *data, size_t size)
 {
     static bool has_good;
     struct sr_tls *tls = NULL;
     struct sr_err err;
-    char paths[3][PATH_MAX];
+    char paths[4][PATH_MAX];
     if (!has_good) {
         has_good = true;
         test_pki_make_ca(scratch_dir(), "ca");
@@ -97,7 +98,8 @@ static void load_tls(const uint8_t *data, size_t size)
     scratch_path("ca.crt", paths[2]);
     struct sr_tls_files files = {.certificate = paths[0], .private_key = paths[1], .ca = paths[2]};
     scratch_write("pem", data + 1, size - 1);
-    scratch_path("pem", paths[data[0] % 3]);
+    scratch_path("pem", paths[data[0] % 4]);
+    files.crl = data[0] % 4 == 3 ? paths[3] : NULL;
     if (sr_tls_client_new(&files, NULL, &tls, &err) == SR_OK) {
         sr_tls_free(tls);
     }

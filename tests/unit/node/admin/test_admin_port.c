@@ -373,14 +373,17 @@ static void test_tls_takes_new_files(void **state)
     struct sr_tls_files files = {.certificate = file("theirs/n1.crt"),
                                  .private_key = file("ours/n1.key"), /* theirs is yet to come */
                                  .ca = file("theirs/ca.crt")};
-    assert_int_equal(sr_admin_renew_tls(admin, &files, &err), SR_INVALID);
+    struct sr_tls_bundle *bundle = NULL;
+    assert_int_equal(sr_tls_bundle_load(&files, &bundle, &err), SR_INVALID);
     assert_int_equal(request_tls("ours/alice", TLS_1_3), 200);
     files = (struct sr_tls_files){.certificate = file("theirs/n1.crt"),
                                   .private_key = file("theirs/n1.key"),
                                   .ca = file("theirs/ca.crt")};
-    if (sr_admin_renew_tls(admin, &files, &err) != SR_OK) {
+    if (sr_tls_bundle_load(&files, &bundle, &err) != SR_OK ||
+        sr_admin_renew_tls(admin, bundle, &err) != SR_OK) {
         fail_msg("%s", err.text);
     }
+    sr_tls_bundle_free(bundle);
     assert_int_equal(request_tls("theirs/alice", TLS_1_3), 200);
     assert_int_equal(request_tls("ours/alice", TLS_1_3), 403);
 }

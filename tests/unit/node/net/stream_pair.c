@@ -120,7 +120,8 @@ void fixture_open(struct fixture *fixture, const char *alpn, bool resumption)
     memset(fixture, 0, sizeof(*fixture));
     fixture->timeout_ms = PATIENCE_MS;
     assert_int_equal(uv_loop_init(&fixture->loop), 0);
-    struct sr_tls_files files = {fixture_path("node-1", "crt"), fixture_path("node-1", "key"),
+    struct sr_tls_files files = {.certificate = fixture_path("node-1", "crt"),
+                                 fixture_path("node-1", "key"),
                                  fixture_path("ca", "crt")};
     struct sr_err err = {0};
     int status = sr_tls_server_new(&files, alpn, resumption, &fixture->server_tls, &err);
@@ -153,7 +154,8 @@ void fixture_close(struct fixture *fixture)
 
 struct sr_tls *fixture_client_tls(const char *stem, const char *ca, const char *alpn)
 {
-    struct sr_tls_files files = {fixture_path(stem, "crt"), fixture_path(stem, "key"),
+    struct sr_tls_files files = {.certificate = fixture_path(stem, "crt"),
+                                 fixture_path(stem, "key"),
                                  fixture_path(ca, "crt")};
     struct sr_tls *tls = NULL;
     assert_int_equal(sr_tls_client_new(&files, alpn, &tls, NULL), SR_OK);

@@ -264,7 +264,8 @@ static void loops_in_threads_share_port_and_contexts(void **state)
     struct shared shared = {0};
     struct worker workers[THREADS];
     uint8_t net[2];
-    struct sr_tls_files files = {fixture_path("node-1", "crt"), fixture_path("node-1", "key"),
+    struct sr_tls_files files = {.certificate = fixture_path("node-1", "crt"),
+                                 fixture_path("node-1", "key"),
                                  fixture_path("ca", "crt")};
     assert_int_equal(sr_tls_server_new(&files, "h2", true, &shared.server_tls, NULL), SR_OK);
     shared.client_tls = fixture_client_tls("client", "ca", "h2");

@@ -15,11 +15,12 @@
 #include <openssl/pem.h>
 
 #include "node/net/address.h"
+#include "node/net/certificates.h"
 
 static void expect_failure(const char *certificate, const char *key, const char *ca, int status,
                            const char *text)
 {
-    struct sr_tls_files files = {certificate, key, ca};
+    struct sr_tls_files files = {.certificate = certificate, key, ca};
     for (int server = 0; server < 2; server++) {
         struct sr_tls *tls = NULL;
         struct sr_err err = {0};
@@ -214,35 +215,39 @@ static void copy_pair(const char *from, const char *to)
     }
 }
 
+/* Whether a port that has the pair @first takes the pair @second. */
+static bool is_taken(const char *first, const char *second)
+{
+    struct sr_tls_bundle *bundles[SR_PORT_COUNT] = {0};
+    copy_pair(first, "renewed");
+    struct sr_tls_files files = {.certificate = fixture_path("renewed", "crt"),
+                                 .private_key = fixture_path("renewed", "key"),
+                                 .ca = fixture_path("ca", "crt")};
+    assert_int_equal(sr_tls_bundle_load(&files, &bundles[SR_PORT_CLIENT], NULL), SR_OK);
+    struct sr_tls_bundle *before = sr_tls_bundle_reference(bundles[SR_PORT_CLIENT]);
+    struct sr_certificates *certificates = sr_certificates_new(bundles);
+    do { /* until the clock of the file system has moved */
+        copy_pair(second, "renewed");
+    } while (!sr_tls_bundle_is_stale(before));
+    sr_certificates_look(certificates);
+    struct sr_tls_bundle *after =
+        sr_tls_port_get(sr_certificates_port(certificates, SR_PORT_CLIENT));
+    bool taken = !sr_tls_bundle_equals(before, after);
+    sr_tls_bundle_free(before);
+    sr_tls_bundle_free(after);
+    sr_certificates_free(certificates);
+    assert_int_equal(unlink(fixture_path("renewed", "crt")), 0);
+    assert_int_equal(unlink(fixture_path("renewed", "key")), 0);
+    return taken;
+}
+
 static void new_files_are_taken_if_they_are_no_worse(void **state)
 {
     (void)state;
-    struct sr_err err = {0};
-    struct sr_tls *tls = NULL;
-    copy_pair("node-1", "renewed");
-    char certificate[256];
-    char key[256];
-    char ca[256];
-    (void)snprintf(certificate, sizeof(certificate), "%s", fixture_path("renewed", "crt"));
-    (void)snprintf(key, sizeof(key), "%s", fixture_path("renewed", "key"));
-    (void)snprintf(ca, sizeof(ca), "%s", fixture_path("ca", "crt"));
-    struct sr_tls_files files = {certificate, key, ca};
-    assert_int_equal(sr_tls_server_new(&files, "h2", true, &tls, &err), SR_OK);
-    copy_pair("node-2", "renewed");
-    assert_int_equal(sr_tls_renew(tls, &err), SR_OK);
-    copy_pair("expired", "renewed");
-    assert_int_equal(sr_tls_renew(tls, &err), SR_REFUSED);
-    assert_non_null(strstr(err.text, "expired"));
-    copy_pair("other", "renewed"); /* of another CA */
-    assert_int_equal(sr_tls_renew(tls, &err), SR_REFUSED);
-    sr_tls_free(tls);
-
-    copy_pair("expired", "renewed"); /* what has ended already cannot get worse */
-    assert_int_equal(sr_tls_server_new(&files, "h2", true, &tls, &err), SR_OK);
-    copy_pair("other", "renewed");
-    assert_int_equal(sr_tls_renew(tls, &err), SR_OK);
-    sr_tls_free(tls);
-    assert_int_equal(unlink(certificate) + unlink(key), 0);
+    assert_true(is_taken("node-1", "node-2"));
+    assert_false(is_taken("node-1", "expired"));
+    assert_false(is_taken("node-1", "other")); /* of another CA */
+    assert_true(is_taken("expired", "other")); /* what has ended already cannot get worse */
 }
 
 int main(void)

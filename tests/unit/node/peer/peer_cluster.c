@@ -85,7 +85,8 @@ static void on_removed(void *arg, uint64_t member)
 
 void cluster_open_node(struct cluster *cluster, size_t index, const char *stem, uint64_t cluster_id)
 {
-    struct sr_tls_files files = {fixture_path(stem, "crt"), fixture_path(stem, "key"),
+    struct sr_tls_files files = {.certificate = fixture_path(stem, "crt"),
+                                 fixture_path(stem, "key"),
                                  fixture_path("ca", "crt")};
     struct sr_peers_options options = {
         .loop = &cluster->loop,
@@ -222,7 +223,8 @@ bool cluster_send(struct cluster *cluster, size_t from, size_t to, uint64_t term
 
 struct sr_tls *cluster_tls(const char *stem, bool server)
 {
-    struct sr_tls_files files = {fixture_path(stem, "crt"), fixture_path(stem, "key"),
+    struct sr_tls_files files = {.certificate = fixture_path(stem, "crt"),
+                                 fixture_path(stem, "key"),
                                  fixture_path("ca", "crt")};
     struct sr_tls *tls = NULL;
     int status = server ? sr_tls_server_new(&files, "strongroom-peer", false, &tls, NULL)

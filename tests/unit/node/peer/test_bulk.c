@@ -65,7 +65,8 @@ static void server_open(struct server *server)
              sr_listener_port(probe));
     sr_listener_close(probe, NULL, NULL);
     uv_run(&server->cluster.loop, UV_RUN_DEFAULT);
-    struct sr_tls_files files = {fixture_path("node-1", "crt"), fixture_path("node-1", "key"),
+    struct sr_tls_files files = {.certificate = fixture_path("node-1", "crt"),
+                                 fixture_path("node-1", "key"),
                                  fixture_path("ca", "crt")};
     struct sr_peers_options peers = {.loop = &server->cluster.loop,
                                      .cluster_id = CLUSTER_ID,
@@ -106,7 +107,8 @@ static const struct sr_tls_files *files_of(struct files *files, const char *stem
     snprintf(files->certificate, sizeof(files->certificate), "%s", fixture_path(stem, "crt"));
     snprintf(files->private_key, sizeof(files->private_key), "%s", fixture_path(stem, "key"));
     snprintf(files->ca, sizeof(files->ca), "%s", fixture_path("ca", "crt"));
-    files->tls = (struct sr_tls_files){files->certificate, files->private_key, files->ca};
+    files->tls =
+        (struct sr_tls_files){.certificate = files->certificate, files->private_key, files->ca};
     return &files->tls;
 }
 

@@ -240,7 +240,8 @@ static void members_are_found_by_name(void **state)
 static int open_with(struct cluster *cluster, const struct sr_peer_member *members, size_t count,
                      const char *listen)
 {
-    struct sr_tls_files files = {"/nonexistent.crt", "/nonexistent.key", "/nonexistent.crt"};
+    struct sr_tls_files files = {
+        .certificate = "/nonexistent.crt", "/nonexistent.key", "/nonexistent.crt"};
     struct sr_peers_options options = {.loop = &cluster->loop,
                                        .cluster_id = CLUSTER_ID,
                                        .self = ID_OF(0),

@@ -83,3 +83,9 @@ bool sr_stream_speaks(const struct sr_stream *self, const char *protocol)
     (void)protocol;
     return !self->is_undecided;
 }
+
+enum sr_tls_standing sr_stream_standing(struct sr_stream *stream)
+{
+    (void)stream;
+    return SR_TLS_GOOD;
+}

@@ -255,7 +255,7 @@ void test_server_start(struct test_server *server, unsigned loop_count, size_t c
     snprintf(files[0], sizeof(files[0]), "%s/node-1.crt", server->dir);
     snprintf(files[1], sizeof(files[1]), "%s/node-1.key", server->dir);
     snprintf(files[2], sizeof(files[2]), "%s/ca.crt", server->dir);
-    struct sr_tls_files tls = {files[0], files[1], files[2]};
+    struct sr_tls_files tls = {.certificate = files[0], files[1], files[2]};
     struct sr_rpc_options options = {.listen = "127.0.0.1:0",
                                      .tls = &tls,
                                      .loop_count = loop_count,

@@ -381,7 +381,7 @@ static void address_taken(void **state)
     snprintf(files[1], sizeof(files[1]), "%s/node-1.key", fixture->server.dir);
     snprintf(files[2], sizeof(files[2]), "%s/ca.crt", fixture->server.dir);
     snprintf(listen, sizeof(listen), "127.0.0.1:%u", fixture->server.port);
-    struct sr_tls_files tls = {files[0], files[1], files[2]};
+    struct sr_tls_files tls = {.certificate = files[0], files[1], files[2]};
     struct sr_rpc_options options = {.listen = listen, .tls = &tls, .loop_count = 1};
     assert_int_equal(sr_rpc_open(&options, &second, &err), SR_NETWORK);
     assert_null(second);
@@ -392,7 +392,8 @@ static void address_taken(void **state)
 static void a_failed_start_closes_nothing_else(void **state)
 {
     (void)state;
-    struct sr_tls_files tls = {"/nonexistent.crt", "/nonexistent.key", "/nonexistent.crt"};
+    struct sr_tls_files tls = {
+        .certificate = "/nonexistent.crt", "/nonexistent.key", "/nonexistent.crt"};
     struct sr_rpc_options options = {.listen = "127.0.0.1:0", .tls = &tls, .loop_count = 1};
     struct sr_rpc *rpc = NULL;
     struct sr_err err = {0};

@@ -272,7 +272,8 @@ static void open_peers(struct world *world)
     struct sr_peer_member members[] = {
         {.id = SOURCE_ID, .name = "node-1", .address = address},
         {.id = TARGET_ID, .name = "node-2", .address = "127.0.0.1:1"}};
-    struct sr_tls_files tls = {file(world, 0, "node-1.crt"), file(world, 1, "node-1.key"),
+    struct sr_tls_files tls = {.certificate = file(world, 0, "node-1.crt"),
+                               file(world, 1, "node-1.key"),
                                file(world, 2, "ca.crt")};
     struct sr_peers_options options = {.loop = &world->loop,
                                        .cluster_id = FIXTURE_CLUSTER,
@@ -292,8 +293,8 @@ static void open_peers(struct world *world)
 
 static void start_receiver(struct world *world)
 {
-    world->target_tls = (struct sr_tls_files){file(world, 3, "node-2.crt"),
-                                              file(world, 4, "node-2.key"), world->files[2]};
+    world->target_tls = (struct sr_tls_files){
+        .certificate = file(world, 3, "node-2.crt"), file(world, 4, "node-2.key"), world->files[2]};
     struct sr_snapshot_receiver_options options = {.cluster_id = FIXTURE_CLUSTER,
                                                    .member_id = TARGET_ID,
                                                    .keyring = world->target.keyring,

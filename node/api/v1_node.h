@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The methods of strongroom.v1.Node.
+ */
+#ifndef SR_NODE_API_V1_NODE_H
+#define SR_NODE_API_V1_NODE_H
+
+#include "node/api/internal.h"
+#include "proto/node.pb-c.h"
+
+void service_tls_status(struct sr_service *service, struct sr_call *call,
+                        ProtobufCMessage *message);
+
+#endif

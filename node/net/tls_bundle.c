@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Loads bundles and hands them out. A file has changed when its device, inode, size or time of
+ * change has. That is cheap to ask, and it also notices a file that was replaced by an older one.
+ */
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "node/net/tls_internal.h"
+
+static void stamp_files(char *const paths[TLS_FILE_COUNT], struct tls_stamp out[TLS_FILE_COUNT])
+{
+    memset(out, 0, TLS_FILE_COUNT * sizeof(out[0]));
+    for (size_t i = 0; i < TLS_FILE_COUNT; i++) {
+        struct stat file;
+        if (paths[i] != NULL && stat(paths[i], &file) == 0) {
+            out[i].device = file.st_dev;
+            out[i].inode = file.st_ino;
+            out[i].size = file.st_size;
+            out[i].changed = file.st_ctim;
+        }
+    }
+}
+
+static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
+{
+    ERR_clear_error();
+    bundle->ctx = SSL_CTX_new(TLS_method());
+    if (bundle->ctx == NULL) {
+        return sr_err_set(err, SR_CRYPTO, "TLS context: %s", sr_tls_take_reason());
+    }
+    sr_tls_set_rules(bundle->ctx);
+    int status = sr_tls_load_files(bundle->ctx, &bundle->files, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    STACK_OF(X509) *rest = NULL;
+    sr_check(SSL_CTX_get0_chain_certs(bundle->ctx, &rest) == 1);
+    bundle->chain = sk_X509_new_null();
+    bundle->cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(bundle->ctx));
+    sr_check(bundle->chain != NULL && bundle->cas != NULL);
+    sr_check(sk_X509_push(bundle->chain, SSL_CTX_get0_certificate(bundle->ctx)) > 0);
+    sr_check(X509_add_certs(bundle->chain, rest, X509_ADD_FLAG_DEFAULT) == 1);
+    return sr_tls_load_lists(bundle, err);
+}
+
+int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **ret,
+                       struct sr_err *err)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    sr_check(pthread_once(&once, sr_tls_forbid_terminal) == 0);
+    struct sr_tls_bundle *bundle = sr_zalloc(sizeof(*bundle));
+    atomic_init(&bundle->references, 1);
+    bundle->files.certificate = bundle->paths[0] = sr_strdup(files->certificate);
+    bundle->files.private_key = bundle->paths[1] = sr_strdup(files->private_key);
+    bundle->files.ca = bundle->paths[2] = sr_strdup(files->ca);
+    bundle->files.crl = bundle->paths[3] = files->crl == NULL ? NULL : sr_strdup(files->crl);
+    bundle->files.crl_warns = files->crl_warns;
+    stamp_files(bundle->paths, bundle->stamps); /* first, so that no change is missed */
+    int status = read_bundle(bundle, err);
+    if (status != SR_OK) {
+        sr_tls_bundle_free(bundle);
+        return status;
+    }
+    *ret = bundle;
+    return SR_OK;
+}
+
+struct sr_tls_bundle *sr_tls_bundle_reference(struct sr_tls_bundle *bundle)
+{
+    sr_check(atomic_fetch_add(&bundle->references, 1) > 0);
+    return bundle;
+}
+
+void sr_tls_bundle_free(struct sr_tls_bundle *bundle)
+{
+    if (bundle == NULL || atomic_fetch_sub(&bundle->references, 1) > 1) {
+        return;
+    }
+    sk_X509_free(bundle->list_issuers);
+    sk_X509_CRL_pop_free(bundle->lists, X509_CRL_free);
+    sk_X509_pop_free(bundle->cas, X509_free);
+    sk_X509_free(bundle->chain);
+    SSL_CTX_free(bundle->ctx); /* its connections have references of their own */
+    for (size_t i = 0; i < TLS_FILE_COUNT; i++) {
+        sr_free(bundle->paths[i]);
+    }
+    sr_free(bundle);
+}
+
+const struct sr_tls_files *sr_tls_bundle_files(const struct sr_tls_bundle *bundle)
+{
+    return &bundle->files;
+}
+
+bool sr_tls_bundle_is_stale(const struct sr_tls_bundle *bundle)
+{
+    struct tls_stamp now[TLS_FILE_COUNT];
+    stamp_files(bundle->paths, now);
+    return memcmp(now, bundle->stamps, sizeof(now)) != 0;
+}
+
+static bool are_same_certificates(STACK_OF(X509) * a, STACK_OF(X509) * b)
+{
+    bool same = sk_X509_num(a) == sk_X509_num(b);
+    for (int i = 0; same && i < sk_X509_num(a); i++) {
+        same = X509_cmp(sk_X509_value(a, i), sk_X509_value(b, i)) == 0;
+    }
+    return same;
+}
+
+bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bundle *b)
+{
+    bool same = a->files.crl_warns == b->files.crl_warns &&
+                sk_X509_CRL_num(a->lists) == sk_X509_CRL_num(b->lists);
+    for (int i = 0; same && i < sk_X509_CRL_num(a->lists); i++) {
+        same = X509_CRL_match(sk_X509_CRL_value(a->lists, i), sk_X509_CRL_value(b->lists, i)) == 0;
+    }
+    return same && are_same_certificates(a->chain, b->chain) &&
+           are_same_certificates(a->cas, b->cas);
+}
+
+/* ---- Faults ---- */
+
+const char *sr_tls_bundle_chain_fault(const struct sr_tls_bundle *bundle)
+{
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    sr_check(check != NULL &&
+             X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(bundle->ctx),
+                                 sk_X509_value(bundle->chain, 0), bundle->chain) == 1);
+    (void)X509_verify_cert(check);
+    int verdict = X509_STORE_CTX_get_error(check);
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return verdict == X509_V_OK ? NULL : X509_verify_cert_error_string(verdict);
+}
+
+const char *sr_tls_bundle_fault(const struct sr_tls_bundle *bundle, const char *name)
+{
+    X509 *own = sk_X509_value(bundle->chain, 0);
+    if (X509_cmp_current_time(X509_get0_notAfter(own)) < 0 ||
+        X509_cmp_current_time(X509_get0_notBefore(own)) > 0) {
+        return "the certificate is not valid now: renew it, or set the clock";
+    }
+    if (name != NULL && !sr_tls_has_dns_name(own, name)) {
+        return "the certificate does not name this node";
+    }
+    if (!bundle->files.crl_warns &&
+        sr_tls_bundle_ends(bundle).crl <= (int64_t)(sr_clock_wall_ms() / 1000)) {
+        return "a revocation list has expired: write a new one, or set crl_expired to warn";
+    }
+    return NULL;
+}
+
+/* ---- Ports ---- */
+
+struct sr_tls_port *sr_tls_port_new(struct sr_tls_bundle *bundle)
+{
+    struct sr_tls_port *port = sr_zalloc(sizeof(*port));
+    sr_check(pthread_mutex_init(&port->mutex, NULL) == 0);
+    port->bundle = bundle;
+    return port;
+}
+
+void sr_tls_port_set(struct sr_tls_port *port, struct sr_tls_bundle *bundle)
+{
+    pthread_mutex_lock(&port->mutex);
+    struct sr_tls_bundle *old = port->bundle;
+    port->bundle = bundle;
+    atomic_fetch_add(&port->changes, 1);
+    pthread_mutex_unlock(&port->mutex);
+    sr_tls_bundle_free(old);
+}
+
+struct sr_tls_bundle *sr_tls_port_get(struct sr_tls_port *port)
+{
+    pthread_mutex_lock(&port->mutex);
+    struct sr_tls_bundle *bundle = sr_tls_bundle_reference(port->bundle);
+    pthread_mutex_unlock(&port->mutex);
+    return bundle;
+}
+
+void sr_tls_port_free(struct sr_tls_port *port)
+{
+    if (port != NULL) {
+        sr_tls_bundle_free(port->bundle);
+        pthread_mutex_destroy(&port->mutex);
+        sr_free(port);
+    }
+}

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Revocation lists (RFC 5280). The signature of a list is checked once, when it is read. So asking
+ * about a certificate is a look-up, and all open connections can be judged again after a change.
+ * A CA without a list has revoked nothing.
+ */
+#include <errno.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "node/net/tls_internal.h"
+
+/* ---- Reading ---- */
+
+/* An old and a new CA may have the same name. */
+static X509 *find_signer(STACK_OF(X509) * cas, X509_CRL *list)
+{
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        X509 *ca = sk_X509_value(cas, i);
+        if (X509_NAME_cmp(X509_get_subject_name(ca), X509_CRL_get_issuer(list)) == 0 &&
+            (X509_get_key_usage(ca) & KU_CRL_SIGN) != 0 &&
+            X509_CRL_verify(list, X509_get0_pubkey(ca)) == 1) {
+            return ca;
+        }
+    }
+    return NULL;
+}
+
+/* Returns what is wrong with @file, or NULL. */
+static const char *read_lists(struct sr_tls_bundle *bundle, BIO *file)
+{
+    X509_CRL *list = NULL;
+    while ((list = PEM_read_bio_X509_CRL(file, NULL, NULL, NULL)) != NULL) {
+        sr_check(sk_X509_CRL_push(bundle->lists, list) > 0);
+        X509 *signer = find_signer(bundle->cas, list);
+        signer = signer != NULL ? signer : find_signer(bundle->chain, list);
+        ERR_clear_error();
+        if (signer == NULL) {
+            return "no CA of this port has signed it: take the list out, or add its issuer to ca";
+        }
+        sr_check(sk_X509_push(bundle->list_issuers, signer) > 0);
+        /* The first look-up sorts the list. Do that before other threads see it. */
+        (void)X509_CRL_get0_by_cert(list, NULL, signer);
+    }
+    bool is_end = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    const char *reason = sr_tls_take_reason();
+    return !is_end                               ? reason
+           : sk_X509_CRL_num(bundle->lists) == 0 ? "it holds no list in PEM"
+                                                 : NULL;
+}
+
+int sr_tls_load_lists(struct sr_tls_bundle *bundle, struct sr_err *err)
+{
+    const char *path = bundle->files.crl;
+    bundle->lists = sk_X509_CRL_new_null();
+    bundle->list_issuers = sk_X509_new_null();
+    sr_check(bundle->lists != NULL && bundle->list_issuers != NULL);
+    if (path == NULL) {
+        return SR_OK;
+    }
+    BIO *file = BIO_new_file(path, "re");
+    if (file == NULL) {
+        return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_INVALID, errno,
+                            "revocation list %s", path);
+    }
+    const char *fault = read_lists(bundle, file);
+    BIO_free(file);
+    return fault == NULL ? SR_OK
+                         : sr_err_set(err, SR_INVALID, "revocation list %s: %s", path, fault);
+}
+
+/* ---- Judging ---- */
+
+static bool has_expired(const X509_CRL *list)
+{
+    const ASN1_TIME *end = X509_CRL_get0_nextUpdate(list);
+    return end != NULL && sr_tls_seconds(end) <= (int64_t)(sr_clock_wall_ms() / 1000);
+}
+
+int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
+{
+    int verdict = X509_V_OK;
+    for (int i = 0; i < sk_X509_CRL_num(bundle->lists); i++) {
+        X509_CRL *list = sk_X509_CRL_value(bundle->lists, i);
+        for (int k = 0; k < sk_X509_num(chain); k++) {
+            X509 *certificate = sk_X509_value(chain, k);
+            if (X509_check_issued(sk_X509_value(bundle->list_issuers, i), certificate) !=
+                X509_V_OK) {
+                continue;
+            }
+            if (X509_CRL_get0_by_cert(list, NULL, certificate) == 1) {
+                return X509_V_ERR_CERT_REVOKED;
+            }
+            if (!bundle->files.crl_warns && has_expired(list)) {
+                verdict = X509_V_ERR_CRL_HAS_EXPIRED;
+            }
+        }
+    }
+    return verdict;
+}
+
+/* Whether @top is one of the CAs, or was signed with the key of one. */
+static bool is_anchored(const struct sr_tls_bundle *bundle, X509 *top)
+{
+    bool found = false;
+    for (int i = 0; !found && i < sk_X509_num(bundle->cas); i++) {
+        found = X509_cmp(sk_X509_value(bundle->cas, i), top) == 0;
+    }
+    for (int i = 0; !found && i < sk_X509_num(bundle->cas); i++) {
+        X509 *ca = sk_X509_value(bundle->cas, i);
+        found =
+            X509_check_issued(ca, top) == X509_V_OK && X509_verify(top, X509_get0_pubkey(ca)) == 1;
+    }
+    return found;
+}
+
+int sr_tls_peer_verdict(const SSL *ssl)
+{
+    const struct sr_tls *tls = SSL_get_app_data(ssl);
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
+    STACK_OF(X509) *resumed = NULL;
+    if (chain == NULL) {
+        chain = resumed = sk_X509_new_null();
+        sr_check(chain != NULL && sk_X509_push(chain, SSL_get0_peer_certificate(ssl)) > 0);
+    }
+    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
+    int verdict = sr_tls_lists_verdict(bundle, chain);
+    if (verdict != X509_V_ERR_CERT_REVOKED && SSL_get_SSL_CTX(ssl) != bundle->ctx &&
+        !is_anchored(bundle, sk_X509_value(chain, sk_X509_num(chain) - 1))) {
+        verdict = X509_V_ERR_CERT_UNTRUSTED;
+    }
+    sr_tls_bundle_free(bundle);
+    sk_X509_free(resumed);
+    ERR_clear_error();
+    return verdict;
+}
+
+/* An expired list closes nothing that is open, just as an expired certificate does not. */
+enum sr_tls_standing sr_tls_review(const SSL *ssl, struct tls_review *review)
+{
+    const struct sr_tls *tls = SSL_get_app_data(ssl);
+    unsigned changes = atomic_load(&tls->port->changes);
+    if (changes != review->changes) {
+        int verdict = sr_tls_peer_verdict(ssl);
+        review->changes = changes;
+        review->standing = verdict == X509_V_ERR_CERT_REVOKED     ? SR_TLS_REVOKED
+                           : verdict == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_CA_DROPPED
+                                                                  : SR_TLS_GOOD;
+    }
+    return review->standing;
+}
+
+bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
+                          size_t count)
+{
+    if (sk_X509_CRL_num(bundle->lists) == 0) {
+        return true;
+    }
+    STACK_OF(X509) *shown = sk_X509_new_null();
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    sr_check(shown != NULL && check != NULL);
+    bool good = count > 0;
+    for (size_t i = 0; good && i < count; i++) {
+        const uint8_t *at = chain[i].data;
+        X509 *certificate = d2i_X509(NULL, &at, (long)chain[i].size);
+        good = certificate != NULL && sk_X509_push(shown, certificate) > 0;
+    }
+    good = good &&
+           X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(bundle->ctx), sk_X509_value(shown, 0),
+                               shown) == 1 &&
+           X509_verify_cert(check) == 1 &&
+           sr_tls_lists_verdict(bundle, X509_STORE_CTX_get0_chain(check)) == X509_V_OK;
+    X509_STORE_CTX_free(check);
+    sk_X509_pop_free(shown, X509_free);
+    ERR_clear_error();
+    return good;
+}
