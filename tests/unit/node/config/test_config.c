@@ -233,7 +233,8 @@ static const struct wrong wrongs[] = {
     /* Fields that are not there, or should not be. */
     {"name: n2\n", "", "1: name: missing"},
     {"data_dir: /var/lib/strongroom\n", "", "1: data_dir: missing"},
-    {"kek_file: /etc/strongroom/kek\n", "", "1: kek_file: missing"},
+    {"kek_file: /etc/strongroom/kek\n", "",
+     "1: kek_file: missing: give one of kek_file, kek_command and kek_credential"},
     {"  name: records\n", "", "4: cluster.name: missing"},
     {"      zone: b\n", "", "11: cluster.members[1].zone: missing"},
     {"      peer_address: 10.0.0.1:2380\n", "", "7: cluster.members[0].peer_address: missing"},
