@@ -226,7 +226,7 @@ void members_print_summary(const Members *members)
     } else if (members->has_progress) {
         printf("zones survivable  %d\n", members->zones_survivable);
     } else {
-        puts("zones survivable  not known: no leader has told the progress of the members");
+        puts("zones survivable  not known: no leader has told the progress of the members lately");
     }
     printf("feature level     %u\n", members->feature_level);
     for (size_t i = 0; i < members->n_alarms; i++) {
@@ -261,7 +261,16 @@ static const char *role_name(Strongroom__V1__Role role)
     }
 }
 
-static void print_member(struct sr_json *json, const Member *member)
+static void print_if_known(struct sr_json *json, const char *name, bool is_known, uint64_t value)
+{
+    if (is_known) {
+        sr_json_number(json, name, value);
+    } else {
+        sr_json_null(json, name);
+    }
+}
+
+static void print_member(struct sr_json *json, const Member *member, bool has_progress)
 {
     sr_json_begin(json, NULL, '{');
     output_json_id(json, "id", member->id);
@@ -276,11 +285,16 @@ static void print_member(struct sr_json *json, const Member *member)
     sr_json_text(json, "role", role_name(member->role));
     sr_json_text(json, "wanted", role_name(member->wanted));
     sr_json_bool(json, "started", member->started);
-    sr_json_bool(json, "up", member->up);
-    sr_json_bool(json, "caught_up", member->caught_up);
+    if (has_progress) {
+        sr_json_bool(json, "up", member->up);
+        sr_json_bool(json, "caught_up", member->caught_up);
+    } else {
+        sr_json_null(json, "up");
+        sr_json_null(json, "caught_up");
+    }
     sr_json_bool(json, "set_back", member->set_back);
     sr_json_number(json, "match_index", member->match_index);
-    sr_json_number(json, "lag_entries", member->lag_entries);
+    print_if_known(json, "lag_entries", member->up || member->match_index > 0, member->lag_entries);
     sr_json_text(json, "version", member->version);
     sr_json_number(json, "feature_level", member->feature_level);
     sr_json_number(json, "image_bytes", member->image_bytes);
@@ -299,7 +313,8 @@ void members_print_json(const Members *members)
     output_json_id(&json, "leader", members->leader);
     sr_json_integer(&json, "zones_survivable", members->zones_survivable);
     sr_json_bool(&json, "has_progress", members->has_progress);
-    sr_json_number(&json, "progress_age_ms", members->progress_age_ms);
+    print_if_known(&json, "progress_age_ms", members->progress_age_ms != UINT64_MAX,
+                   members->progress_age_ms);
     sr_json_number(&json, "feature_level", members->feature_level);
     sr_json_number(&json, "epoch", members->epoch);
     if (members->scrub != NULL) {
@@ -310,7 +325,7 @@ void members_print_json(const Members *members)
     }
     sr_json_begin(&json, "members", '[');
     for (size_t i = 0; i < members->n_members; i++) {
-        print_member(&json, members->members[i]);
+        print_member(&json, members->members[i], members->has_progress);
     }
     sr_json_end(&json, ']');
     sr_json_begin(&json, "alarms", '[');

@@ -22,6 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "client/cli/commands.h"
 #include "client/cli/members.h"
 #include "client/cli/newfile.h"
@@ -29,6 +30,7 @@
 #include "node/datadir/place.h"
 
 #define JOIN_BYTES_MAX 8192
+#define PAUSE_MS       200
 
 struct rebuild {
     struct sr_remote remote;
@@ -135,6 +137,25 @@ static int write_token(struct rebuild *rebuild, const Members *members, uint64_t
 }
 
 /* ---- The cluster ---- */
+
+static bool is_up(const Member *member)
+{
+    return member != NULL && member->up;
+}
+
+/* The others miss a node a moment after its end, and a leader only after an election. Returns the
+ * members as they are then, or at the timeout. NULL: nobody answers. */
+static const Members *await_down(struct rebuild *rebuild, const Members *members)
+{
+    uint64_t end_ns = sr_clock_monotonic_ns() + rebuild->remote.timeout_ms * UINT64_C(1000000);
+    while (members != NULL && is_up(members_find(members, rebuild->self->name)) &&
+           sr_clock_monotonic_ns() < end_ns) {
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+        sr_arena_reset(&rebuild->remote.arena);
+        members = members_fetch(&rebuild->remote, &rebuild->err);
+    }
+    return members;
+}
 
 /* The leader must not see the member. If it does, the member runs, perhaps on another machine. */
 static int check_is_down(struct rebuild *rebuild, const Members *members, const Member *old)
@@ -251,6 +272,10 @@ static int rebuild_node(struct rebuild *rebuild)
         char *confirmed = sr_strdup(rebuild->remote.answered);
         sr_remote_redirect(&rebuild->remote, &confirmed, 1);
         sr_free(confirmed);
+    }
+    members = rebuild->force ? members : await_down(rebuild, members);
+    if (members == NULL) {
+        return SR_REFUSED;
     }
     return replace_member(rebuild, members, members_find(members, rebuild->self->name));
 }

@@ -8,6 +8,7 @@
 #include "node/admin/exposition.h"
 #include "node/admin/members_page.h"
 #include "node/admin/members_view.h"
+#include "node/cluster/member_health.h"
 #include "proto/member.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
@@ -49,7 +50,7 @@ static long long value_of(const struct sr_admin_members *view,
     case SET_BACK:
         return progress->set_back;
     case LAG:
-        return (long long)sr_admin_lag(view, progress);
+        return sr_member_lag(view->progress, view->progress_count, progress);
     case SNAPSHOT_BYTES:
         return (long long)progress->image_bytes;
     default:
@@ -65,7 +66,7 @@ static void put_column(const struct sr_admin_members *view, const char *name, co
     for (size_t i = 0; record != NULL && i < record->n_members; i++) {
         const Strongroom__MemberRecord *member = record->members[i];
         const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
-        if (progress == NULL) {
+        if (progress == NULL || value_of(view, progress, column) < 0) {
             continue;
         }
         char id[17];

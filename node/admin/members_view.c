@@ -47,17 +47,6 @@ const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members
     return NULL;
 }
 
-uint64_t sr_admin_lag(const struct sr_admin_members *view,
-                      const struct sr_member_progress *progress)
-{
-    uint64_t most = 0;
-    for (size_t i = 0; i < view->progress_count; i++) {
-        uint64_t match = view->progress[i].match_index;
-        most = match > most ? match : most;
-    }
-    return most - progress->match_index;
-}
-
 const char *sr_admin_role_name(const struct sr_member_progress *progress)
 {
     static const char *const names[] = {

@@ -27,9 +27,6 @@ void sr_admin_members_free(struct sr_admin_members *view);
 /* How far @member is. NULL: the leader has not told. */
 const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members *view,
                                                    uint64_t member);
-/* How many entries of the leader's log the member lacks. */
-uint64_t sr_admin_lag(const struct sr_admin_members *view,
-                      const struct sr_member_progress *progress);
 /* "none", "learner" or "voter"; "unknown" if @progress is NULL. */
 const char *sr_admin_role_name(const struct sr_member_progress *progress);
 

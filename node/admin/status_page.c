@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "node/admin/members_page.h"
 #include "node/admin/members_view.h"
+#include "node/cluster/member_health.h"
 #include "proto/member.h"
 
 static void put_progress(struct sr_json *json, const struct sr_admin_members *view,
@@ -25,7 +26,12 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
     sr_json_bool(json, "caught_up", progress->caught_up);
     sr_json_bool(json, "set_back", progress->set_back);
     sr_json_number(json, "match_index", progress->match_index);
-    sr_json_number(json, "lag_entries", sr_admin_lag(view, progress));
+    int64_t lag = sr_member_lag(view->progress, view->progress_count, progress);
+    if (lag < 0) {
+        sr_json_null(json, "lag_entries");
+    } else {
+        sr_json_integer(json, "lag_entries", lag);
+    }
     if (progress->image_total == 0) {
         sr_json_null(json, "image");
         return;

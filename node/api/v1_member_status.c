@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "node/api/internal.h"
 #include "node/api/v1.h"
+#include "node/cluster/member_health.h"
 #include "node/net/certificates.h"
 #include "node/peer/peers.h"
 #include "proto/level.h"
@@ -96,16 +97,6 @@ static Strongroom__V1__Role role_of(enum sr_role role)
     }
 }
 
-/* The end of the longest log. That is the leader's, and the others lag behind it. */
-static uint64_t last_index(const struct sr_member_progress *progress, size_t count)
-{
-    uint64_t index = 0;
-    for (size_t i = 0; i < count; i++) {
-        index = progress[i].match_index > index ? progress[i].match_index : index;
-    }
-    return index;
-}
-
 static void add_progress(struct view *view, const struct sr_service *service,
                          const Strongroom__ClusterRecord *record)
 {
@@ -114,7 +105,7 @@ static void add_progress(struct view *view, const struct sr_service *service,
     size_t count = context->progress == NULL
                        ? 0
                        : context->progress(context->arg, progress, &view->response.progress_age_ms);
-    uint64_t last = last_index(progress, count);
+    count = view->response.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX ? count : 0;
     view->response.has_progress = count > 0;
     for (size_t i = 0; i < view->response.n_members; i++) {
         Strongroom__V1__Member *member = &view->members[i];
@@ -125,7 +116,8 @@ static void add_progress(struct view *view, const struct sr_service *service,
             member->caught_up = one->caught_up;
             member->set_back = one->set_back;
             member->match_index = one->match_index;
-            member->lag_entries = last - one->match_index;
+            int64_t lag = sr_member_lag(progress, count, one);
+            member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;
             member->image_bytes = one->image_bytes;
             member->image_total_bytes = one->image_total;
         } else if (count == 0) { /* the record is all that is known */

@@ -26,3 +26,13 @@ void sr_member_health(const Strongroom__ClusterRecord *record,
                                          .healthy = one != NULL && one->up && one->caught_up};
     }
 }
+
+int64_t sr_member_lag(const struct sr_member_progress *progress, size_t count,
+                      const struct sr_member_progress *one)
+{
+    uint64_t last = 0; /* the longest log is the leader's */
+    for (size_t i = 0; i < count; i++) {
+        last = progress[i].match_index > last ? progress[i].match_index : last;
+    }
+    return !one->up && one->match_index == 0 ? -1 : (int64_t)(last - one->match_index);
+}

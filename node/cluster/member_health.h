@@ -14,5 +14,9 @@
 void sr_member_health(const Strongroom__ClusterRecord *record,
                       const struct sr_member_progress *progress, size_t count,
                       struct sr_zone_member *out);
+/* How many entries of the leader's log @one of @progress lacks. -1: that is not known, since it has
+ * not answered this leader. */
+int64_t sr_member_lag(const struct sr_member_progress *progress, size_t count,
+                      const struct sr_member_progress *one);
 
 #endif

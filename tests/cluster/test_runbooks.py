@@ -169,7 +169,7 @@ def damage(node):
 @pytest.mark.parametrize("what", ["damaged", "lost"])
 def test_rebuild(cluster, what):
     zones_survivable(cluster, 1)
-    node = cluster.followers()[0]
+    node = cluster.wait_leader() if what == "lost" else cluster.followers()[0]
     cluster.put("before", "1")
     node.kill()
     if what == "lost":
@@ -178,7 +178,6 @@ def test_rebuild(cluster, what):
         damage(node)
         assert node.run_once().returncode == 4
     old_id = cluster.members([n for n in cluster.nodes if n is not node])["members"][node.name]["id"]
-    wait_for(lambda: not cluster.members()["members"][node.name]["up"], "the leader to see it down")
     output = Runbook(cluster, "rebuild", node, NAME=node.name, CONFIG=node.config_path).run()
     assert f"removed  {node.name} ({old_id})" in output
     assert cluster.members()["members"][node.name]["id"] != old_id

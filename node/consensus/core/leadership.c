@@ -31,6 +31,7 @@ static void step_into(struct sr_core *core, uint64_t term)
 {
     core->floor = raft_last_index(&core->raft);
     core->batches.mark_due = true;
+    core->progress.elected_ms = core->now_ms;
     sr_core_leases_lead(core);
     for (size_t i = 0; i < core->peer_count; i++) {
         core->peers[i].sent_last = 0;

@@ -281,6 +281,7 @@ struct sr_core_progress {
     bool known;
     uint64_t at_ms;
     uint64_t told_ms;
+    uint64_t elected_ms; /* when this node last began to lead */
 };
 
 /* What libraft loads when it starts. */

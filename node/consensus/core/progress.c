@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How far each member is. Only the leader knows. It tells everybody each second, so that an
- * operator can ask any node.
+ * How far each member is. Only the leader knows. It tells everybody each second, and when a member
+ * comes or goes, so that an operator can ask any node.
  */
 #include "node/consensus/core/internal.h"
 
-#define PERIOD_MS 1000
+#define PERIOD_MS    1000
+#define PAUSE_MS_MIN 50 /* between two reports */
 
 static void add_member(struct sr_core *core, uint64_t member)
 {
@@ -76,10 +77,37 @@ static void tell_all(struct sr_core *core)
     }
 }
 
+/* A new leader has heard nobody yet. It would call members down that are about to answer. */
+static bool awaits_answers(struct sr_core *core)
+{
+    if (core->now_ms - core->progress.elected_ms >= core->options.election_timeout_ms) {
+        return false;
+    }
+    for (size_t i = 0; i < core->peer_count; i++) {
+        if (core->peers[i].up && !sr_core_caught_up(core, core->peers[i].id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_news(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->progress.count; i++) {
+        const struct sr_member_progress *told = &core->progress.members[i];
+        if (told->up != sr_core_responds(core, told->id) ||
+            (!told->caught_up && sr_core_caught_up(core, told->id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void sr_core_progress_turn(struct sr_core *core)
 {
-    if (core->state == RAFT_LEADER && sr_core_leads(core) &&
-        core->now_ms - core->progress.told_ms >= PERIOD_MS) {
+    uint64_t age_ms = core->now_ms - core->progress.told_ms;
+    if (core->state == RAFT_LEADER && sr_core_leads(core) && age_ms >= PAUSE_MS_MIN &&
+        (age_ms >= PERIOD_MS || has_news(core)) && !awaits_answers(core)) {
         core->progress.told_ms = core->now_ms;
         gather_members(core);
         tell_all(core);
