@@ -89,6 +89,7 @@ enum sr_remote_use {
     REMOTE_READ,       /* if there is no answer, or it is UNAVAILABLE, try the next endpoint */
     REMOTE_IDEMPOTENT, /* the same, for a change that may happen twice */
     REMOTE_CHANGE,     /* try the next one only if the call certainly had no effect */
+    REMOTE_WHERE_ABLE, /* likewise, and after FAILED_PRECONDITION: it depends on the node */
 };
 
 /* Call "/strongroom.v1.Cluster/@method", or @method itself if it begins with '/', at the endpoints

@@ -91,6 +91,9 @@ static bool may_go_on(const struct strongroom_result *answer, enum sr_remote_use
         is_error(answer, SR_API_NOT_FOR_LEARNER)) {
         return true;
     }
+    if (use == REMOTE_WHERE_ABLE) {
+        return answer->grpc_code == SR_GRPC_FAILED_PRECONDITION;
+    }
     return use != REMOTE_CHANGE &&
            (is_unserved || answer->code == STRONGROOM_PROTOCOL ||
             answer->code == STRONGROOM_OUTCOME_UNKNOWN || answer->grpc_code == SR_GRPC_UNAVAILABLE);
@@ -141,7 +144,8 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
  * effect. */
 static bool is_not_yet(const struct strongroom_result *answer)
 {
-    return is_error(answer, SR_API_CLUSTER_UNKNOWN) || is_error(answer, SR_API_MEMBER_LEAVING);
+    return is_error(answer, SR_API_CLUSTER_UNKNOWN) || is_error(answer, SR_API_OFFSITE_UNKNOWN) ||
+           is_error(answer, SR_API_MEMBER_LEAVING);
 }
 
 /* One call, and its result. */

@@ -37,7 +37,7 @@ static void print_help(void)
          "       strongroom snapshot status [OPTION]...\n"
          "       strongroom snapshot forget TARGET [OPTION]...\n"
          "\n"
-         "  now     makes the node that answers ship a snapshot to each of its targets now,\n"
+         "  now     makes the first node that has targets ship a snapshot to each of them now,\n"
          "          whatever its schedule says, and returns once all are there\n"
          "  list    prints the snapshots, and which of them a drill has restored\n"
          "  status  prints for each target when something was last shipped, how far it is behind,\n"
@@ -188,7 +188,7 @@ static int backup_now(struct arguments *arguments, struct sr_err *err)
     Strongroom__V1__SnapshotNowRequest request = STRONGROOM__V1__SNAPSHOT_NOW_REQUEST__INIT;
     const Strongroom__V1__SnapshotNowResponse *asked =
         (const Strongroom__V1__SnapshotNowResponse *)sr_remote_call(
-            &arguments->remote, "SnapshotNow", REMOTE_CHANGE, &request.base,
+            &arguments->remote, "SnapshotNow", REMOTE_WHERE_ABLE, &request.base,
             &strongroom__v1__snapshot_now_response__descriptor, NULL, err);
     if (asked == NULL) {
         return EXIT_FAILED;

@@ -336,10 +336,8 @@ bool sr_controller_tick(struct sr_controller *controller)
     env->tell_level(env->arg, atomic_load(&controller->feature_level));
     note_quarantine(controller);
     keep_record(controller, now_ms, leads, record);
-    if (leads) {
-        sr_sealing_tick(&controller->sealing, &controller->options,
-                        atomic_load(&controller->feature_level), record);
-    }
+    sr_sealing_tick(&controller->sealing, &controller->options, leads,
+                    atomic_load(&controller->feature_level), record);
     keep_space_alarm(controller, now_ms, record);
     if (record->epoch > 0 && atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {
         sr_replica_check_tick(&controller->replica_check, &controller->options, now_ms, leads,

@@ -61,7 +61,7 @@ struct sr_controller_options {
     struct sr_store *store;
     unsigned feature_level; /* of this node */
     uint64_t incarnation;   /* of its data directory */
-    bool offsite;           /* backups are configured: the leader creates the backup catalogue */
+    bool offsite;           /* backups are configured: this node may create the backup catalogue */
     unsigned check_interval_ms;
     uint64_t keep_history_ms; /* these two as in struct sr_compactor */
     uint64_t keep_history_revisions;

@@ -14,7 +14,8 @@
 #include "storage/state/backups.h"
 
 /* How long to wait after a proposal. */
-#define RETRY_MS UINT64_C(5000)
+#define RETRY_MS        UINT64_C(5000)
+#define LEADER_FIRST_MS 3000
 
 /* Propose @change, whose @slot gets @secret. */
 static enum sr_api_error propose_secret(const struct sr_controller_env *env,
@@ -40,7 +41,7 @@ static void report(enum sr_api_error error, const char *done, const char *not_do
     }
 }
 
-/* Create the catalogue with a first secret. If two leaders do, the first one counts. */
+/* Create the catalogue with a first secret. If two members do, the first one counts. */
 static void found_catalogue(const struct sr_controller_env *env)
 {
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
@@ -132,20 +133,23 @@ static void renew(const struct sr_controller_options *options, uint64_t removed)
 /* ---- Both ---- */
 
 void sr_sealing_tick(struct sr_sealing *sealing, const struct sr_controller_options *options,
-                     unsigned level, const Strongroom__ClusterRecord *record)
+                     bool leads, unsigned level, const Strongroom__ClusterRecord *record)
 {
     const struct sr_controller_env *env = &options->env;
     uint64_t now_ms = env->now_ms(env->arg);
-    if (!options->offsite || record->epoch == 0 || now_ms < sealing->after_ms ||
-        level < SR_FEATURE_LEVEL_OFFSITE) {
+    if (record->epoch == 0 || now_ms < sealing->after_ms || level < SR_FEATURE_LEVEL_OFFSITE) {
         return;
     }
     if (sr_store_backups_epoch(options->store) == 0) {
-        found_catalogue(env);
-        sealing->after_ms = now_ms + RETRY_MS;
+        /* The leader goes first, but its configuration may have no backups. */
+        sealing->missed_ms = sealing->missed_ms == 0 ? now_ms : sealing->missed_ms;
+        if (options->offsite && (leads || now_ms - sealing->missed_ms >= LEADER_FIRST_MS)) {
+            found_catalogue(env);
+            sealing->after_ms = now_ms + RETRY_MS;
+        }
         return;
     }
-    if (level < SR_FEATURE_LEVEL_TRUST || sealing->seen_epoch == record->epoch ||
+    if (!leads || level < SR_FEATURE_LEVEL_TRUST || sealing->seen_epoch == record->epoch ||
         !are_removed_gone(env, record)) {
         return;
     }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The archive secret, which seals and signs backups (decision 0018). The leader draws it. After a
- * member was removed, the leader draws a new one, because that member's disk has the old one
- * (decision 0041).
+ * The archive secret, which seals and signs backups (decision 0018). A member that makes backups
+ * draws it. After a member was removed, the leader draws a new one, because that member's disk has
+ * the old one (decision 0041).
  */
 #ifndef SR_NODE_CLUSTER_SEALING_H
 #define SR_NODE_CLUSTER_SEALING_H
@@ -12,12 +12,13 @@
 /* All zeros at first. */
 struct sr_sealing {
     uint64_t after_ms;   /* no proposal before */
+    uint64_t missed_ms;  /* when this node first found no catalogue */
     uint64_t seen_epoch; /* the secret is good for the cluster record of this epoch */
 };
 
-/* One round, on the leader. It may block for as long as env.offsite does. @level is the cluster's
+/* One round. It may block for as long as env.offsite does. @level is the cluster's
  * feature level. */
 void sr_sealing_tick(struct sr_sealing *sealing, const struct sr_controller_options *options,
-                     unsigned level, const Strongroom__ClusterRecord *record);
+                     bool leads, unsigned level, const Strongroom__ClusterRecord *record);
 
 #endif

@@ -320,8 +320,8 @@ static void the_leader_founds_the_offsite_record(void **state)
     world.offsite = true;
     new_controller(3);
     world.leads = false;
-    rounds(20);
-    assert_int_equal(world.offsite_changes, 0);
+    rounds(2);
+    assert_int_equal(world.offsite_changes, 0); /* the leader goes first */
     world.leads = true;
     rounds(1);
     assert_int_equal(world.offsite_changes, 1);
@@ -358,6 +358,8 @@ static void a_removal_gives_archives_other_keys(void **state)
     rounds(20);
     assert_int_equal(world.offsite_changes, 1);
     assert_int_equal(sr_store_archive_secret(store, &before, NULL), SR_OK);
+    world.offsite = false; /* also under a leader that makes no backups itself */
+    new_controller(4);
     applied(*state, remove_member(6));
     world.progress_count = 2;
     world.progress[0] = (struct sr_member_progress){.id = 5, .role = SR_ROLE_VOTER};

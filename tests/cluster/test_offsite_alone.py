@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Backups while only one node has them in its configuration, as during a rolling restart."""
+
+
+def test_a_follower_ships_alone(cluster, tmp_path):
+    cluster.strongroom("keygen", "--recovery", "--out", tmp_path / "recovery.pub")
+    (tmp_path / "target").mkdir()
+    node = cluster.followers()[-1]
+    assert node.stop() == 0
+    node.offsite = {"recovery_keys": [tmp_path / "recovery.pub"],
+                    "targets": [{"name": "far", "url": f"file://{tmp_path}/target"}]}
+    node.write_config()
+    node.start()
+    cluster.wait_ready()
+    assert "far: snapshot" in cluster.strongroom("snapshot", "now", "--timeout=40").stdout
