@@ -263,8 +263,11 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     int status = sr_node_wait(node, ret_restart, &err);
     int code = status == SR_OK ? EXIT_STOPPED : exit_code("stopped serving", &err);
     running = NULL;
-    sr_systemd_notify(*ret_restart ? "STATUS=installing a snapshot"
-                                   : "STOPPING=1\nSTATUS=stopping");
+    if (*ret_restart) {
+        sr_systemd_notify("STATUS=installing a snapshot");
+    } else {
+        sr_systemd_stopping(config->client.drain_timeout_ms);
+    }
     sr_node_stop(node);
     if (status == SR_OK) {
         sr_log(SR_LOG_INFO, "node", *ret_restart ? "stopped to start anew" : "stopped", "");

@@ -18,6 +18,7 @@
 #include "node/net/pulse.h"
 
 #define PAUSE_US_MAX 5000000u
+#define STOP_MS      60000ull /* TimeoutStopSec of the unit */
 
 static int notify_fd = -1;
 static struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -37,6 +38,15 @@ void sr_systemd_ready(void)
 {
     atomic_store(&is_ready, true);
     sr_systemd_notify("READY=1");
+}
+
+void sr_systemd_stopping(unsigned drain_ms)
+{
+    char message[96];
+    (void)snprintf(message, sizeof(message),
+                   "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%llu",
+                   (drain_ms + STOP_MS) * 1000);
+    sr_systemd_notify(message);
 }
 
 static void *keep_alive(void *arg)

@@ -10,6 +10,8 @@
 void sr_systemd_start(void);
 /* Let `systemctl start` return. */
 void sr_systemd_ready(void);
+/* The node stops. Ask for @drain_ms on top of the usual time. */
+void sr_systemd_stopping(unsigned drain_ms);
 /* Send @message, in the form of sd_notify(3). */
 void sr_systemd_notify(const char *message);
 

@@ -38,7 +38,7 @@ def ready(tmp_path):
 def test_a_stop_is_announced(ready):
     node, manager = ready
     node.process.terminate()
-    hear(manager, "STOPPING=1")
+    hear(manager, "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=70000000")
 
 
 def test_a_stuck_loop_starves_the_watchdog(ready):
