@@ -149,6 +149,12 @@ static void progress_is_told(void **state)
     assert_int_equal(response->zones_survivable, 1);
     release(response);
 
+    consensus.progress_age_ms = SR_PROGRESS_AGE_MS_MAX + 1;
+    response = status_of(world);
+    assert_false(response->has_progress);
+    release(response);
+
+    consensus.progress_age_ms = 0;
     break_member(1);
     response = status_of(world);
     assert_int_equal(response->zones_survivable, 0);
