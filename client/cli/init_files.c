@@ -39,6 +39,8 @@ static const char installer[] =
     "cp -a --backup=numbered \"$1/.\" " ETC "\n"
     "sync -f " ETC "\n"
     "rm -r \"$1\"\n"
+    "runuser -u strongroom -- strongroomd --config " ETC "strongroom.yaml --check ||\n"
+    "    { echo 'mend that, then run: systemctl enable --now strongroom' >&2; exit 1; }\n"
     "systemctl enable --now --no-block strongroom\n";
 
 static struct path join(const char *stem, const char *rest)
