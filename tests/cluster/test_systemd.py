@@ -21,18 +21,31 @@ def hear(manager, word):
         assert time.monotonic() < end, word
 
 
+def start_managed(node, manager):
+    manager.bind("")
+    node.environment = {"NOTIFY_SOCKET": "@" + manager.getsockname()[1:].decode(), "WATCHDOG_USEC": "800000"}
+    node.write_config()
+    node.start()
+
+
 @pytest.fixture
 def ready(tmp_path):
     """One node of three, so without a majority, that has said that it is ready."""
     with closing(Cluster(tmp_path, 3)) as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
-        manager.bind("")
         node = cluster.nodes[0]
-        node.environment = {"NOTIFY_SOCKET": "@" + manager.getsockname()[1:].decode(), "WATCHDOG_USEC": "800000"}
-        node.write_config()
-        node.start()
+        start_managed(node, manager)
         hear(manager, "READY=1")
         hear(manager, "WATCHDOG=1")
         yield node, manager
+
+
+def test_a_start_that_waits_keeps_asking_for_time(one_node):
+    node = one_node.nodes[0]
+    with socket.create_server(("127.0.0.1", 0)) as silent, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        node.join = {"peers": [f"127.0.0.1:{silent.getsockname()[1]}"]}
+        start_managed(node, manager)
+        for _ in range(3):
+            hear(manager, "EXTEND_TIMEOUT_USEC=")
 
 
 def test_a_stop_is_announced(ready):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from cluster import ROOT, wait_for
 
-NAMES = ["operator", "n1", "n2", "n3"]
+NAMES = ["operator", "n1", "n2", "n3", "n4", "n5"]
 
 # This machine need not run systemd, so each guest gets a cgroup by hand.
 BOOT = """
@@ -75,7 +75,7 @@ class Machine:
 
 
 class Site:
-    """An operator's machine and three for nodes. They share /var/backups, and reach Debian's mirror."""
+    """An operator's machine and three for nodes; `boot` adds more. They share /var/backups, and reach Debian's mirror."""
 
     def __init__(self, directory, suite, cleanup):
         number = {"bookworm": 12, "trixie": 13}[suite]
@@ -90,20 +90,22 @@ class Site:
         mirror = subprocess.Popen(["systemd-socket-activate", "-l", f"{self.net}.1:80",
                                    "/lib/systemd/systemd-socket-proxyd", "deb.debian.org:80"])
         cleanup.callback(mirror.kill)
-        self.operator, *self.nodes = (self.boot(name, cleanup) for name in NAMES)
+        self.cleanup = cleanup
+        self.operator, *self.nodes = (self.boot(name) for name in NAMES[:4])
 
     def address(self, name):
         return f"{self.net}.{10 + NAMES.index(name)}"
 
-    def boot(self, name, cleanup):
+    def boot(self, name):
         machine = Machine(self, name)
-        cleanup.callback(machine.close)
+        self.cleanup.callback(machine.close)
         wait_for(machine.has_booted, f"{name} to boot")
         sh(f"ip address add {machine.address}/24 dev host0; ip link set host0 up",
            ["nsenter", "-n", "-t", machine.init])
         (machine.root / "etc/hosts").write_text(
             f"127.0.0.1 localhost {machine.run('uname -n')}{self.net}.1 deb.debian.org\n" +
             "".join(f"{self.address(other)} {other}.example\n" for other in NAMES))
+        sh(f"cp build/packages/{self.suite}/*.deb {machine.root}/opt/")
         return machine
 
     def make_image(self):

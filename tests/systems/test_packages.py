@@ -1,25 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The life of a cluster from the packages, under real systemd. Each test builds on those before it."""
+"""The life of a cluster from the packages, under real systemd. Each test builds on those before it.
+
+A runbook that leaves the three nodes running needs only a line in ROUTINES.
+"""
 
 import contextlib
-import itertools
+import json
 import re
+import tarfile
 import time
 
 import pytest
 from cluster import ROOT, wait_for
 from machines import Site, sh
+from operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, TARGET, commands_in, enter, follow, give_login, join,
+                       new_machine)
 from runbook import blocks, blocks_of
 
-CONFIG = "/etc/strongroom/strongroom.yaml"
-KEY = "/etc/strongroom/master.key"
-DATA = "/var/lib/strongroom"
-TARGET = "/var/backups/strongroom"
-TOKEN = "/etc/strongroom/join/token"
-UNTIL_MISSED = "sleep 8"  # the leader takes a stopped node for down after some seconds
-MAKE_DIR = "install -d -m 0700 -o strongroom -g strongroom"
-CLIENT = {"STRONGROOM_ENDPOINTS": "n1.example:2379,n2.example:2379,n3.example:2379",
-          "STRONGROOM_CACERT": "/srv/ca.crt", "STRONGROOM_CERT": "/srv/root.crt", "STRONGROOM_KEY": "/srv/root.key"}
+# Runbooks for n2, with the arguments of `follow`.
+ROUTINES = {
+    "rolling-restart": {},
+    "drain": {"before": {1: "while systemctl is-active strongroom; do sleep 0.1; done"}},
+    "rebuild": {},
+    "change-address": {"before": {2: f"sed -i s/0.0.0.0:2380/0.0.0.0:2390/ {CONFIG}"},
+                       "PEER_ADDRESS": "n2.example:2390"},
+}
 
 
 @pytest.fixture(scope="module", params=["bookworm", "trixie"])
@@ -27,8 +32,6 @@ def site(request, tmp_path_factory):
     """A cluster by install.md. On Debian 12 it has the version before."""
     with contextlib.ExitStack() as cleanup:
         site = Site(tmp_path_factory.mktemp(request.param), request.param, cleanup)
-        for machine in (site.operator, *site.nodes):
-            sh(f"cp build/packages/{site.suite}/*.deb {machine.root}/opt/")
         if site.suite == "bookworm":
             sh(f"tests/systems/older {site.dir}/strongroom_0.deb; cp {site.dir}/*.deb {site.operator.root}/root/")
         else:
@@ -39,19 +42,8 @@ def site(request, tmp_path_factory):
         print(f"{site.suite}: {len(commands.splitlines())} commands, {time.monotonic() - began:.0f} s")
         assert len(commands.splitlines()) < 10
         for node in site.nodes:
-            sh(f"cp -p {site.operator.root}/srv/* {node.root}/srv")
-            node.run("chown strongroom /srv /srv/*")
+            give_login(site, node)
         yield site
-
-
-def follow(name, node, before=None, **variables):
-    """A runbook: systemctl as root, the rest as the service's user. before: {block: what root does}."""
-    for number, block in enumerate(blocks(name)):
-        node.run((before or {}).get(number, ""))
-        for is_root, lines in itertools.groupby(block.splitlines(), lambda line: line.startswith("systemctl")):
-            node.run("\n".join(lines), "root" if is_root else "strongroom", NAME=node.name, CONFIG=CONFIG,
-                     **CLIENT, **variables)
-    assert "penicillin" in node.run("strongroom get ada", **CLIENT)
 
 
 def test_lintian(site):
@@ -113,18 +105,44 @@ def test_watchdog(site):
     node.run("strongroom member wait n1", **CLIENT)
 
 
-@pytest.mark.parametrize("name", ["rolling-restart", "drain", "rebuild"])
+def test_debug_reads_the_journal(site):
+    node = site.nodes[0]
+    node.run("journalctl --sync\n" + commands_in("bug-report")[0])
+    with tarfile.open(node.root / "root/strongroom-debug.tar.gz") as archive:
+        parts = {part.name.split("/")[-1]: archive.extractfile(part).read().decode() for part in archive if part.isfile()}
+    assert not parts.get("missing.txt")
+    assert 'msg="up"' in parts["log.txt"] and "uv_run" in parts["stacks.txt"]
+    assert json.loads(parts["status.json"])["members"]
+    for secret in ("penicillin", node.run(f"cat {KEY}").split()[-1]):
+        assert not any(secret in text for text in parts.values())
+
+
+def test_runtime_packages(site):
+    command, = (line for line in commands_in("packages") if line.startswith("ldd"))
+    assert "liblmdb0" in site.operator.run(command.replace("/usr/local", "/usr")).split()
+
+
+@pytest.mark.parametrize("name", ROUTINES)
 def test_runbook(site, name):
-    pause = {"drain": "while systemctl is-active strongroom; do sleep 0.1; done", "rebuild": UNTIL_MISSED}
-    follow(name, site.nodes[1], {1: pause.get(name, "")})
+    follow(name, site.nodes[1], **ROUTINES[name])
 
 
-def test_change_address(site):
-    follow("change-address", site.nodes[1], {2: f"sed -i s/0.0.0.0:2380/0.0.0.0:2390/ {CONFIG}"},
-           PEER_ADDRESS="n2.example:2390")
+def test_users(site):
+    node, commands = site.nodes[1], commands_in("users")
+    typed = {"STRONGROOM_NEW_PASSWORD": "a long one", "STRONGROOM_PASSWORD": "a long one"}
+    on = commands.index("strongroom auth enable") + 1
+    disable, without_password, unlock, certify = commands[on:]
+    enter("\n".join(commands[:on]), node, **typed)
+    enter("strongroom put care/1 x --user billing", node, **typed)
+    assert "denied" in enter("! strongroom get ada --user billing", node, **typed)
+    enter(unlock.replace("NAME", "billing"), node)
+    enter(f"strongroom user delete billing; {without_password}", node)
+    site.operator.run(f"mkdir DIR; cp records/operator/ca.* DIR; {certify}\n"
+                      "strongroom user passwd root --cert DIR/root.crt --key DIR/root.key", **CLIENT, **typed)
+    enter(disable, node, **typed)
 
 
-def test_directory_target_and_disaster(site):
+def test_directory_target(site):
     first = site.nodes[0]
     words = first.run("strongroom keygen --recovery --out /srv/recovery.pub", "strongroom")
     first.run('echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
@@ -134,29 +152,91 @@ def test_directory_target_and_disaster(site):
             config.write("offsite:\n  recovery_keys: [/var/backups/recovery.pub]\n  targets:\n"
                          f"    - name: vault\n      url: file://{TARGET}\n")
         follow("rolling-restart", node)
-    wait_for(lambda: "SHA256:" in first.run("strongroom snapshot status || true", **CLIENT), "a signing key")
     first.run("timeout 60 strongroom snapshot now", **CLIENT)
+
+
+def test_commands_for_alerts(site):
+    values = {"NAME": "n2", "URL": f"file://{TARGET}", "FILE": "/srv/paper"}
+    commands = dict.fromkeys(commands_in("alerts"))
+    assert len(commands) >= 6
+    for command in commands:
+        enter(" ".join(values.get(word, word) for word in command.split()), site.nodes[0])
+
+
+def test_disaster(site):
     for node in site.nodes:
         node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
-    follow("disaster", first, FROM=f"file://{TARGET}", RECOVERY_KEY="/srv/paper")
-
-
-def join(name, node, zone, **variables):
-    node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
-    peer, url = f"{node.name}.example:2380", f"https://{node.name}.example:2379"
-    section = (f"cluster:\n  name: records\n  members:\n    - name: {node.name}\n      zone: {zone}\n"
-               f"      peer_address: {peer}\n      client_urls: ['{url}']\n"
-               f"  join:\n    peers: ['n1.example:2380']\n    token_file: {TOKEN}\n")
-    config = node.root / CONFIG[1:]
-    config.write_text(re.sub(r"cluster:\n( .*\n)+", section, config.read_text()).replace(":2390", ":2380"))
-    follow(name, node, ZONE=zone, PEER_ADDRESS=peer, CLIENT_URL=url, TOKEN_FILE=TOKEN, **variables)
+    follow("disaster", site.nodes[0], FROM=f"file://{TARGET}", RECOVERY_KEY="/srv/paper")
 
 
 def test_add_and_replace_nodes(site):
     join("add-a-node", site.nodes[1], "b")
     join("add-a-node", site.nodes[2], "c")
-    site.nodes[2].run(f"systemctl stop strongroom; {UNTIL_MISSED}")
+    site.nodes[2].run("systemctl stop strongroom")
+    wait_for(lambda: " down " in enter("strongroom status", site.nodes[0]), "n3 to be missed")
     join("replace-a-dead-node", site.nodes[2], "c", DEAD="n3")
+
+
+@pytest.fixture(scope="module")
+def spares(site):
+    return [new_machine(site, name) for name in ("n4", "n5")]
+
+
+def test_from_etcd_and_back(spares):
+    node = spares[0]
+    node.run("apt-get install -y --no-install-recommends etcd-server etcd-client; etcdctl put bob aspirin")
+    save, from_file, start, live, add_role, grant_role, save_ours, restore = commands_in("from-etcd")
+    own = {"STRONGROOM_ENDPOINTS": "n4.example:2379"}
+    login = "--cacert ca.crt --cert root.crt --key root.key"
+
+    def filled(command):
+        return command.replace("--cacert … --cert … --key …", login).replace("…", "https://n4.example:2379")
+
+    assert "aspirin" in enter(f"{save}\nsystemctl stop etcd\n{from_file}\n{start}\nstrongroom get bob", node, **own)
+    enter("strongroom put bob ibuprofen; strongroom user add root --no-password\n"
+          "strongroom user grant-role root root; strongroom auth enable", node, **own)
+    for command in (add_role, grant_role):
+        enter(filled(f"{command} --endpoints … {login}"), node)
+    enter(filled(save_ours), node)
+    enter(restore if (node.root / "usr/bin/etcdutl").exists() else restore.replace("etcdutl", "etcdctl"), node)
+
+    # etcd takes the node's place. From there the records move in again, without a file.
+    node.run(f"""systemctl stop strongroom; find {DATA} -mindepth 1 -delete
+        systemd-run -u back -p Type=notify -p WorkingDirectory=/etc/strongroom/tls etcd --data-dir /srv/etcd-data \
+            --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://n4.example:2379 \
+            --cert-file node.crt --key-file node.key""")
+    etcdctl = filled(f"etcdctl --endpoints … {login}")
+    enter(f"umask 077; echo secret >FILE; {etcdctl} user passwd root --interactive=false <FILE\n"
+          f"{etcdctl} auth enable", node)
+    enter(filled(live).replace("etcd1", "n4.example"), node)
+    assert "ibuprofen" in enter(f"systemctl stop back\n{start}\nstrongroom get bob", node, **own)
+
+
+def test_remove_a_node(site, spares):
+    join("add-a-node", spares[0], "a")
+    follow("remove-a-node", spares[0])
+    assert "n4" not in enter("strongroom member list", site.nodes[0])
+
+
+def test_shrink_to_three(site, spares):
+    for node, zone in zip(spares, "ab"):
+        join("add-a-node", node, zone)
+    follow("shrink-to-three", site.nodes[0], FIRST="n4", SECOND="n5")
+    for node in spares:
+        wait_for(lambda: node.unit("ActiveState") == "failed", "it to end, and not to be restarted")
+        assert node.unit("ExecMainStatus") == "3"
+        assert "was removed" in enter('! strongroomd --config "$CONFIG" --check', node)
+
+
+def test_a_start_that_waits_has_no_timeout(spares):
+    node = spares[1]
+    node.run(rf"""mkdir /run/systemd/system/strongroom.service.d; cd $_
+        printf '[Service]\nTimeoutStartSec=3\n' >short.conf; systemctl daemon-reload
+        mount -t tmpfs -o size=1m,uid=strongroom tmpfs {DATA}; ! cat /dev/zero >{DATA}/full
+        sed -i '/^  join:/,/token_file/d' {CONFIG}; systemctl start --no-block strongroom; sleep 6""")
+    assert (node.unit("SubState"), node.unit("NRestarts")) == ("start", "0")
+    node.run(f"mount -o remount,size=2g {DATA}")
+    wait_for(lambda: node.unit("ActiveState") == "active", "the start to go on")
 
 
 def test_certificates(site):
@@ -170,8 +250,8 @@ def test_certificates(site):
 def test_lost_majority(site):
     for node in site.nodes:
         node.run("systemctl stop strongroom")
-    # `recover` refuses what has changed in the last minute.
-    follow("lost-majority", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: "sleep 61"},
+    a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `recover` refuses
+    follow("lost-majority", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
            DATA_DIR=f"{DATA}.old", KEK_FILE=KEY)
 
 
