@@ -64,7 +64,7 @@ bool sr_admin_is_current_voter(const struct sr_admin_options *node)
     view.progress_count =
         sr_consensus_progress(node->consensus, view.progress, &view.progress_age_ms);
     const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
-    return own != NULL && view.progress_age_ms <= PROGRESS_AGE_MAX_MS &&
+    return own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
            own->role == SR_ROLE_VOTER && own->caught_up && !own->set_back;
 }
 
