@@ -84,8 +84,21 @@ static bool passes_lists(const struct sr_admin_tls *tls, gnutls_session_t sessio
     return sr_tls_bundle_admits(tls->bundle, chain, count);
 }
 
+/* The handshake has proven that the client has the key of its first certificate. */
+static bool is_own(gnutls_session_t session)
+{
+    unsigned count = 0;
+    const gnutls_datum_t *theirs = gnutls_certificate_get_peers(session, &count);
+    const gnutls_datum_t *ours = gnutls_certificate_get_ours(session);
+    return theirs != NULL && count > 0 && ours != NULL && theirs->size == ours->size &&
+           memcmp(theirs->data, ours->data, ours->size) == 0;
+}
+
 bool sr_admin_tls_is_trusted(const struct sr_admin_tls *tls, gnutls_session_t session)
 {
+    if (is_own(session)) {
+        return true;
+    }
     char purpose[] = GNUTLS_KP_TLS_WWW_CLIENT;
     gnutls_typed_vdata_st wanted = {.type = GNUTLS_DT_KEY_PURPOSE_OID,
                                     .data = (unsigned char *)purpose};

@@ -8,7 +8,7 @@ import signal
 import tarfile
 
 import pytest
-from cluster import free_port, to_yaml, wait_for
+from cluster import Pki, free_port, to_yaml, wait_for
 from command import told
 
 CAP_SYS_PTRACE = 19
@@ -43,7 +43,7 @@ def start_with_secrets(cluster, log_format, has_tls):
         {"name": "b", "url": "s3://bucket/b", **s3, "credentials_command": "/bin/ls /planted"}]}
     config = {**node.config(), "log": {"level": "debug", "format": log_format}}
     if has_tls:
-        config["admin"]["tls"] = config["client"]["tls"]
+        config["admin"]["tls"] = {**config["client"]["tls"], "ca": Pki(node.dir / "monitoring").path("ca.crt")}
     node.config_path.write_text(to_yaml(config) + "\n# planted\n")
     node.environment = {"AWS_SECRET_ACCESS_KEY": "planted"}
     node.log_path.write_text("planted by another program\n")
