@@ -12,7 +12,7 @@ local panel(type, title, unit, target) = {
   type: type,
   title: title,
   datasource: source,
-  targets: [target { refId: 'A' }],
+  targets: [target { refId: 'A', datasource: source }],
   fieldConfig: { defaults: { unit: unit }, overrides: [] },
 };
 local stat(title, unit, expr, below, limit, above) = panel('stat', title, unit, { expr: expr, instant: true }) {
@@ -60,6 +60,7 @@ local grid(panels, top, w, h) = std.mapWithIndex(
   refresh: '30s',
   graphTooltip: 1,
   time: { from: 'now-1h', to: 'now' },
+  annotations: { list: [] },
   templating: { list: [
     { name: 'datasource', type: 'datasource', query: 'prometheus' },
     { name: 'cluster', type: 'query', datasource: source, refresh: 2, query: 'label_values(strongroom_node_info, cluster)' },

@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import shutil
 import subprocess
 import time
 
@@ -43,6 +44,19 @@ def test_the_mixin_has_rules_and_dashboard(tmp_path):
     assert json.dumps(rules).count("https://x/docs/") == len(ALERTS)
     (tmp_path / "rules").write_text(json.dumps(rules))
     promtool("check", "rules", tmp_path / "rules")
+
+
+def test_the_dashboard_fits_the_schemas_of_grafana():
+    def go(*words, text=""):
+        return subprocess.run(["go", *words], cwd=ROOT / "tests/monitoring/grafana", input=text, text=True,
+                              capture_output=True)
+    if shutil.which("go") is None or go("mod", "download").returncode != 0:
+        pytest.skip("Grafana's SDK needs Go and its modules")
+    text = json.dumps(DASHBOARD)
+    checked = go("run", ".", text=text)
+    assert checked.returncode == 0, checked.stderr
+    for field in "graphTooltip", "gridPos", "legendFormat", "fillOpacity", "steps":
+        assert "typo" in go("run", ".", text=text.replace(field, "typo")).stderr, field
 
 
 def test_each_port_takes_its_own_ca_only(guarded):
