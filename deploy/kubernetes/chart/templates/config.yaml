@@ -1,0 +1,54 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */}}
+{{- $present := include "strongroom.members" . | fromYaml }}
+{{- $entries := dict }}
+{{- $founders := list }}
+{{- $names := list }}
+{{- range $name, $member := .Values.members }}
+  {{- $host := include "strongroom.host" (list $ $name) }}
+  {{- $entry := dict "name" $name "zone" $member.zone "peer_address" (printf "%s:2380" $host)
+        "client_urls" (list (printf "https://%s:2379" $host)) }}
+  {{- $_ := set $entries $name $entry }}
+  {{- if not $member.join }}
+    {{- $founders = append $founders $entry }}
+    {{- $names = append $names $name }}
+  {{- end }}
+{{- end }}
+{{- $now := join "," $names }}
+{{- $before := lookup "v1" "ConfigMap" .Release.Namespace .Release.Name | dig "data" "founders" $now }}
+{{- if ne $before $now }}
+  {{- fail (printf "members: those without join must stay %s. A new one needs join: true, an old one state: removed" $before) }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace }}
+data:
+  founders: {{ $now | quote }}
+{{- range $name, $member := $present }}
+  {{- $cluster := dict "name" $.Release.Name "members" $founders }}
+  {{- if $member.join }}
+    {{- $peers := list }}
+    {{- range $other, $_ := omit $present $name }}
+      {{- $peers = append $peers (get $entries $other).peer_address }}
+    {{- end }}
+    {{- $_ := set $cluster "members" (list (get $entries $name)) }}
+    {{- $_ = set $cluster "join" (dict "peers" $peers "token_file" "/etc/strongroom/token") }}
+  {{- end }}
+  {{- $config := include "strongroom.files" $ | fromYaml | merge (dict "name" $name "cluster" $cluster) }}
+  {{ $name }}.yaml: |
+    {{- mergeOverwrite (deepCopy $config) (deepCopy $.Values.config) | toYaml | nindent 4 }}
+{{- end }}
+
+{{- define "strongroom.files" }}
+# The top of a volume belongs to root, and may have lost+found.
+data_dir: /var/lib/strongroom/data
+kek_file: /etc/strongroom/master.key
+client:
+  tls: &tls {certificate: /etc/strongroom/tls.crt, private_key: /etc/strongroom/tls.key, ca: /etc/strongroom/ca.crt}
+peer:
+  tls: *tls
+admin:
+  tls: {<<: *tls, ca: /etc/strongroom/monitoring-ca.crt}
+  open_probes: true
+{{- end }}

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+# See docs/operations/kubernetes.md. The name of the release is that of the cluster.
+
+# Build it with deploy/container/Containerfile, and push it to your registry.
+image: localhost/strongroom:0.1.0
+imagePullSecrets: []
+
+# Each member has a StatefulSet, a volume, and a Secret RELEASE-MEMBER that you make.
+#   zone   its pod runs where the label zoneLabel has this value
+#   join   true for a member that came after the first start
+#   state  running (default); maintenance: a pod without the daemon; removed: no pod
+# The names of the first members make the id of the cluster. They stay here, also when removed.
+members:
+  n1: {zone: a}
+  n2: {zone: b}
+  n3: {zone: c}
+zoneLabel: topology.kubernetes.io/zone
+
+storage:
+  size: 20Gi
+  className: "" # the default class; it needs volumeBindingMode: WaitForFirstConsumer
+
+# A CPU limit would delay heartbeats. See docs/operations/sizing.md.
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+serviceAccountName: ""
+podAnnotations: {}
+extraVolumes: []
+extraVolumeMounts: []
+
+# Merged into each member's configuration: deploy/strongroom.yaml has the fields.
+# The files of the member's Secret are in /etc/strongroom.
+config:
+  cluster:
+    administrators: [root]
+  client: {listen: "0.0.0.0:2379"}
+  peer: {listen: "0.0.0.0:2380"}
+  admin: {listen: "0.0.0.0:2381"}
+
+# A pod with the command, and with the administrator's certificate of the Secret RELEASE-operator.
+console: true
+
+# Who may connect, besides members and console. An empty list lets nobody in.
+networkPolicy:
+  enabled: true
+  clients:
+    - podSelector:
+        matchLabels: {strongroom-client: "true"}
+  monitoring:
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: monitoring}
+
+# With an issuer, cert-manager makes and renews the certificates of members and administrator.
+certManager:
+  issuerRef: {} # such as {name: records-ca}
