@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The image and the tools. Both are kept in STRONGROOM_ROOTS."""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
+
+from cluster import ROOT  # noqa: E402
+from sandbox import CACHE, ENVIRONMENT, TOOLS, Sandbox  # noqa: E402
+
+PACKAGES = ["kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "kubernetes-helm=4",
+            "coredns", "docker-compose"]
+BUILD_IMAGE = """
+podman="podman --root $1/images --runroot /run/strongroom-images --storage-driver overlay"
+base=localhost/debian:trixie
+$podman image exists $base || tar -C "$(deploy/packages/root trixie)" -c . | $podman import - $base
+$podman build --network host --build-arg BASE=$base -f deploy/container/Containerfile -t $IMAGE .
+$podman save -o "$2" $IMAGE
+$podman image prune --force --filter until=168h
+"""
+
+
+@pytest.fixture(scope="session")
+def tools():
+    """Debian has none of them."""
+    if (TOOLS / "bin" / "kubelet").exists():
+        return
+    if shutil.which("micromamba") is None:
+        pytest.skip("Kubernetes, Helm and Compose come from conda-forge, which needs micromamba")
+    subprocess.run(["micromamba", "create", "-qy", "-p", TOOLS, "-c", "conda-forge", *PACKAGES], check=True)
+
+
+@pytest.fixture(scope="session")
+def image(tmp_path_factory):
+    """An archive of the image. STRONGROOM_IMAGE_ARCHIVE names one that was built before."""
+    archive = os.environ.get("STRONGROOM_IMAGE_ARCHIVE")
+    if archive is None:
+        archive = tmp_path_factory.mktemp("image") / "image.tar"
+        subprocess.run(["bash", "-euo", "pipefail", "-c", BUILD_IMAGE, "-", CACHE, archive], cwd=ROOT,
+                       env={**os.environ, **ENVIRONMENT}, check=True)
+    return archive
+
+
+@pytest.fixture(scope="module")
+def sandbox(tmp_path_factory):
+    with contextlib.closing(Sandbox(tmp_path_factory.mktemp("sandbox"))) as made:
+        yield made

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The image under Podman, and docs/operations/containers.md under Docker Compose."""
+
+import os
+
+import pytest
+from runbook import blocks
+
+UP, COPY = blocks("containers")
+DOCKER = """export DOCKER_HOST=unix:///run/podman.sock; cd $SOURCE/deploy/container
+            docker() { docker-"$@"; }
+         """
+COMMAND = "podman exec strongroom-console-1 strongroom"
+
+
+@pytest.fixture(scope="module")
+def engine(image, sandbox):
+    # Podman leaves the timing of health checks to systemd. A loop stands in for that.
+    sandbox.run(f"""podman load -qi {image}
+                    podman system service --time 0 unix:///run/podman.sock >podman.log 2>&1 &
+                    while sleep 3; do podman ps -q | xargs -rn1 podman healthcheck run || true; done >health.log 2>&1 &""")
+    sandbox.wait("test -S /run/podman.sock")
+    yield sandbox
+    sandbox.attempt("podman rm --all --force")
+
+
+def test_the_image_is_small_and_needs_no_privilege(image, engine):
+    assert os.path.getsize(image) < 50e6
+    engine.run("podman run -d --name dev --network none --read-only --cap-drop all $IMAGE "
+               "sh -ec 'ulimit -l 0; exec strongroom dev'")
+    engine.wait("podman logs dev | grep STRONGROOM_ENDPOINTS")
+    assert "Uid:\t65532" in engine.run("podman exec dev cat /proc/1/status")
+    assert engine.run("podman stop -t 60 dev >&2; podman wait dev") == "0"
+
+
+def test_a_signal_ends_a_program_without_a_handler(engine):
+    engine.run("podman run -d --name idle --network none $IMAGE sleep 1d")
+    assert engine.run("podman stop -t 60 idle >&2; podman wait idle") == "143"
+
+
+def test_three_zones_lose_one_and_keep_their_records(tools, engine):
+    engine.run(DOCKER + UP)
+    engine.run(DOCKER + COPY)
+    assert engine.run("cd strongroom-operator; strongroom get greeting --endpoints localhost:23792 "
+                      "--cacert ca.crt --cert root.crt --key root.key") == "hello"
+    engine.run(DOCKER + "docker compose kill n1")
+    engine.run(f"{COMMAND} put second record --timeout 60")
+    engine.run(DOCKER + "docker compose down; docker compose up --wait")
+    assert engine.run(f"{COMMAND} get second --endpoints n1:2379") == "record"
+    # The health check has no user.
+    engine.run(f"{COMMAND} user add root --no-password; {COMMAND} user grant-role root root; {COMMAND} auth enable")
+    engine.run("podman healthcheck run strongroom-n1-1")
