@@ -193,6 +193,22 @@ groups:
           summary: A disk does not answer.
           description: "The disk of {{ $labels.member }} of {{ $labels.cluster }} has not answered for {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomdiskdoesnotanswer"
+      - alert: StrongroomAuditLacking
+        expr: strongroom_audit_policy_lacking * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The audit records less than is configured.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} serves calls that its configuration wants recorded, and they are not."
+          runbook_url: "docs/operations/alerts.md#strongroomauditlacking"
+      - alert: StrongroomAuditSwitchedOff
+        expr: (max_over_time(strongroom_audit_enabled[1d]) - strongroom_audit_enabled) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The audit was switched off.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} kept an audit log within the last day, and keeps none now."
+          runbook_url: "docs/operations/alerts.md#strongroomauditswitchedoff"
       - alert: StrongroomScrubOverdue
         expr: (time() - strongroom_scrub_completed_timestamp_seconds) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
         for: 2d # a new node has so long for its first pass

@@ -10,6 +10,7 @@
 #include "node/api/api.h"
 #include "node/api/password_rules.h"
 #include "node/backup/backups.h"
+#include "node/cluster/audit_policy.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/node.h"
@@ -118,6 +119,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
         .probes = node->probes,
         .passwords = node->passwords,
         .login_rules = sr_login_rules_of(config),
+        .audit = sr_audit_policy_of(config),
         .request_timeout_ms = config->client.request_timeout_ms,
         .administrators = config->cluster.administrators,
         .administrator_count = config->cluster.administrators_count,

@@ -1,7 +1,7 @@
 # protoc-c compiles the .proto files; generated code is not held to our warnings.
 find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
-set(protos kv rpc watch lease leasepb authpb auth lock election cluster offsite archive users command
+set(protos kv rpc watch lease leasepb authpb auth lock election cluster offsite archive audit users command
     node peer health strongroom)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})

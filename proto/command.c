@@ -32,6 +32,10 @@ static const char *what_it_lacks(const Strongroom__Command *command)
         return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE__NOT_SET
                    ? "a change of users and roles"
                    : NULL;
+    case STRONGROOM__COMMAND__OPERATION_AUDIT:
+        return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE__NOT_SET
+                   ? "a change of the audit"
+                   : NULL;
     default:
         return NULL;
     }

@@ -259,4 +259,12 @@
 /* Versions that compaction removes in one transaction. */
 #define SR_COMPACTION_SLICE_EVENTS 10000
 
+/* Prefixes whose reads are audited: in one node's configuration, and in the policy. */
+#define SR_AUDIT_READS_MAX        64
+#define SR_AUDIT_POLICY_READS_MAX 1024
+
+/* What the audit keeps of a connection: the serial number of its certificate, and its address. */
+#define SR_SERIAL_BYTES_MAX 20
+#define SR_CLIENT_BYTES_MAX 96
+
 #endif

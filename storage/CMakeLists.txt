@@ -2,6 +2,7 @@
 # knows nothing of libuv or raft. Each folder stands on those above it.
 add_subdirectory(keys)
 add_subdirectory(raftlog)
+add_subdirectory(audit)
 add_subdirectory(mvcc)
 add_subdirectory(state)
 add_subdirectory(snapshot)

@@ -1,5 +1,6 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
+    audit.c audit_actions.c audit_log.c audit_search.c
     auth.c certificate.c check.c completion.c debug.c debug_sources.c debug_stacks.c
     dev.c dev_node.c drill.c export.c help.c import.c import_records.c
     check_disk.c init.c init_files.c

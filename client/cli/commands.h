@@ -40,6 +40,7 @@ int command_del(int argc, char **argv);
 int command_range(int argc, char **argv);
 int command_txn(int argc, char **argv);
 int command_watch(int argc, char **argv);
+int command_audit(int argc, char **argv);
 int command_lease(int argc, char **argv);
 int command_lock(int argc, char **argv);
 int command_export(int argc, char **argv);

@@ -132,6 +132,8 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
                 ports[i], plan->ipv6 ? "[::]" : "0.0.0.0", 2379 + i,
                 i == 2 ? "monitoring-ca" : "ca");
     }
+    fputs("audit:\n  enabled: true\n  reads: [] # prefixes of the keys whose reads are recorded\n",
+          out);
     if (plan->backup != NULL) {
         fputs("offsite:\n  recovery_keys: [" ETC "recovery.pub]\n  targets:\n    - name: backup\n",
               out);

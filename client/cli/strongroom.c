@@ -50,6 +50,7 @@ const struct command commands[] = {
     {"user", command_user, "manage users, their passwords and their roles"},
     {"role", command_role, "manage roles and their permissions"},
     {"auth", command_auth, "turn authentication on or off"},
+    {"audit", command_audit, "search, export and verify the log of who did what"},
     {"profile", command_profile, "keep the settings for each cluster under a name"},
     {"dev", command_dev, "run a throw-away node, for development and tests"},
     {"init", command_init, "write the configuration, keys and certificates of a new cluster"},

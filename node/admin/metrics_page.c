@@ -178,6 +178,11 @@ static const struct sr_family store_families[] = {
           "Memory of the versions that are not yet flushed."),
     STORE(GAUGE, unindexed_entries, "db_unindexed_entries",
           "Versions in the database that its index does not have yet."),
+    STORE(GAUGE, audit_enabled, "audit_enabled", "Whether the cluster keeps an audit log."),
+    STORE(GAUGE, audit_lacking, "audit_policy_lacking",
+          "Whether the audit records less than this node's configuration asks for."),
+    STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last entry of the audit log."),
+    STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
     STORE(GAUGE, open_views, "open_read_views", "Read views open now."),
 };
 

@@ -7,6 +7,7 @@ strongroom_library(sr_api
         administrator.c
         alarm.c
         api.c
+        audit.c audit_refusals.c v1_audit.c
         auth.c
         auth_password.c
         drain.c

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
 #include "node/api/method.h"
@@ -21,7 +22,7 @@
 #include "proto/watch.pb-c.h"
 #include "storage/keys/seal.h"
 
-/* The busiest come first, since find_method searches from the beginning. */
+/* The busiest come first, since service_method_of searches from the beginning. */
 static const struct service_method methods[] = {
     {"/etcdserverpb.KV/Range", &etcdserverpb__range_request__descriptor, service_range, 0},
     {"/etcdserverpb.KV/Put", &etcdserverpb__put_request__descriptor, service_put, 0},
@@ -59,17 +60,17 @@ static const struct service_method methods[] = {
     {"/etcdserverpb.Maintenance/Alarm", &etcdserverpb__alarm_request__descriptor, service_alarm,
      ON_QUARANTINED | GUARDED},
     {"/etcdserverpb.Maintenance/MoveLeader", &etcdserverpb__move_leader_request__descriptor,
-     service_move_leader, GUARDED},
+     service_move_leader, GUARDED | NOTED},
     {"/etcdserverpb.Maintenance/Hash", &etcdserverpb__hash_request__descriptor, service_hash,
      ON_QUARANTINED | GUARDED},
     {"/etcdserverpb.Maintenance/HashKV", &etcdserverpb__hash_kvrequest__descriptor, service_hash_kv,
      ON_QUARANTINED | GUARDED},
     {"/etcdserverpb.Maintenance/Defragment", &etcdserverpb__defragment_request__descriptor,
-     service_defragment, ON_QUARANTINED | GUARDED},
+     service_defragment, ON_QUARANTINED | GUARDED | NOTED},
     {"/etcdserverpb.Maintenance/Downgrade", &etcdserverpb__downgrade_request__descriptor,
      service_downgrade, GUARDED},
     {"/etcdserverpb.Maintenance/Snapshot", &etcdserverpb__snapshot_request__descriptor,
-     service_export, ON_LEARNER | GUARDED | STREAM},
+     service_export, ON_LEARNER | GUARDED | STREAM | AUDITED},
     {"/v3lockpb.Lock/Lock", &v3lockpb__lock_request__descriptor, service_lock, 0},
     {"/v3lockpb.Lock/Unlock", &v3lockpb__unlock_request__descriptor, service_unlock, 0},
     {"/v3electionpb.Election/Campaign", &v3electionpb__campaign_request__descriptor,
@@ -116,6 +117,12 @@ static const struct service_method methods[] = {
      &etcdserverpb__auth_role_revoke_permission_request__descriptor, service_auth_change, ROOT},
     {"/strongroom.v1.Node/TlsStatus", &strongroom__v1__tls_status_request__descriptor,
      service_tls_status, ON_ANY | GUARDED},
+    {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,
+     service_audit_status, ON_ANY | GUARDED},
+    {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
+     service_audit_read, ON_ANY | GUARDED | AUDITED},
+    {"/strongroom.v1.Audit/Adopt", &strongroom__v1__audit_adopt_request__descriptor,
+     service_audit_adopt, GUARDED},
     {"/strongroom.v1.Cluster/MemberStatus", &strongroom__v1__member_status_request__descriptor,
      service_member_status, ON_ANY},
     {"/strongroom.v1.Cluster/MemberAdd", &strongroom__v1__member_add_request__descriptor,
@@ -127,11 +134,11 @@ static const struct service_method methods[] = {
     {"/strongroom.v1.Cluster/MemberPromote", &strongroom__v1__member_promote_request__descriptor,
      service_v1_member_promote, GUARDED},
     {"/strongroom.v1.Cluster/Drain", &strongroom__v1__drain_request__descriptor, service_drain,
-     ON_ANY | GUARDED},
+     ON_ANY | GUARDED | NOTED},
     {"/strongroom.v1.Cluster/OffsiteStatus", &strongroom__v1__offsite_status_request__descriptor,
      service_offsite_status, ON_ANY},
     {"/strongroom.v1.Cluster/SnapshotNow", &strongroom__v1__snapshot_now_request__descriptor,
-     service_snapshot_now, GUARDED},
+     service_snapshot_now, GUARDED | AUDITED},
     {"/strongroom.v1.Cluster/SnapshotForget", &strongroom__v1__snapshot_forget_request__descriptor,
      service_snapshot_forget, GUARDED},
     {"/strongroom.v1.Cluster/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
@@ -145,7 +152,7 @@ static const struct service_method methods[] = {
 
 /* ---- Calls ---- */
 
-static const struct service_method *find_method(const char *path)
+const struct service_method *service_method_of(const char *path)
 {
     for (size_t i = 0; i < METHOD_COUNT; i++) {
         if (strcmp(methods[i].path, path) == 0) {
@@ -192,12 +199,14 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
 
 static void make_call(struct sr_service *service, struct sr_call *call)
 {
-    const struct service_method *method = find_method(call->path);
+    const struct service_method *method = service_method_of(call->path);
     if (method == NULL) {
         fail_unknown(call);
         return;
     }
     struct sr_err err = {0};
+    call->on_fail = service_audit_on_fail;
+    call->on_fail_arg = service;
     service_access_catch_up(service);
     ProtobufCMessage *message = sr_message_unpack(method->request, &service->arena,
                                                   call->message.data, call->message.size, &err);
@@ -209,7 +218,7 @@ static void make_call(struct sr_service *service, struct sr_call *call)
         sr_call_fail_api(call, error);
     } else if ((error = service_access_refusal(service, call, method, message)) != SR_API_NONE) {
         service_change_refuse(service, call, error);
-    } else {
+    } else if (service_audit_admits(service, call, message, method->also)) {
         method->run(service, call, message);
     }
     sr_arena_reset(&service->arena);
@@ -217,14 +226,14 @@ static void make_call(struct sr_service *service, struct sr_call *call)
 
 ProtobufCMessage *service_unpack_again(struct sr_service *service, const struct sr_call *call)
 {
-    return sr_message_unpack(find_method(call->path)->request, &service->arena, call->message.data,
-                             call->message.size, NULL);
+    return sr_message_unpack(service_method_of(call->path)->request, &service->arena,
+                             call->message.data, call->message.size, NULL);
 }
 
 static bool is_stream(void *arg, const char *path)
 {
     (void)arg;
-    const struct service_method *method = find_method(path);
+    const struct service_method *method = service_method_of(path);
     return method != NULL && (method->also & STREAM) != 0;
 }
 
@@ -236,8 +245,9 @@ static bool on_message(void *arg, struct sr_call *call)
         return true; /* it needs only the first one, as a unary call does */
     }
     struct sr_err err = {0};
-    ProtobufCMessage *message = sr_message_unpack(find_method(call->path)->request, &service->arena,
-                                                  call->message.data, call->message.size, &err);
+    ProtobufCMessage *message =
+        sr_message_unpack(service_method_of(call->path)->request, &service->arena,
+                          call->message.data, call->message.size, &err);
     bool taken = true;
     if (message == NULL) {
         service_stream_cancel(service, stream);
@@ -267,6 +277,7 @@ static void on_drain(void *arg)
 {
     struct sr_service *service = arg;
     service->is_draining = true;
+    service_audit_tick(service, UINT64_MAX);
     service_streams_fail_all(service, SR_API_STOPPED);
 }
 
@@ -329,6 +340,7 @@ struct sr_service *sr_service_new(const struct sr_service_context *context, uint
     service->access = sr_access_new();
     sr_random_bytes(&service->own_origin, sizeof(service->own_origin));
     service_login_init(service);
+    service_audit_init(service);
     service_header_init(service);
     service_pending_init(service);
     sr_list_init(&service->streams);
@@ -350,6 +362,7 @@ void sr_service_free(struct sr_service *service)
     service_pending_close(service);
     service_watches_close(service);
     service_login_close(service);
+    service_audit_close(service);
     sr_access_free(service->access);
     sr_secret_free(service->token_secret, SR_TOKEN_SECRET_BYTES);
     sr_arena_close(&service->arena);

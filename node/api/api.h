@@ -14,6 +14,7 @@
 #include "node/consensus/consensus.h"
 #include "node/consensus/core/progress.h"
 #include "node/rpc/rpc.h"
+#include "proto/audit.pb-c.h"
 #include "proto/users.pb-c.h"
 #include "storage/mvcc/store.h"
 #include "storage/state/feed.h"
@@ -36,6 +37,7 @@ struct sr_service_context {
     struct sr_passwords *passwords; /* threads for them */
     /* Of this node's configuration. The leader makes them those of the cluster. */
     Strongroom__LoginRules login_rules;
+    Strongroom__V1__AuditPolicy audit; /* what this node's configuration asks for */
     int zones_min; /* no change may leave a cluster that cannot lose this many zones */
     /* How far the members are, as the leader told @ret_age_ms ago. Returns how many members there
      * are; 0: nothing is known. Any thread. NULL: nothing is ever known, and no rule is applied. */

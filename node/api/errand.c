@@ -52,6 +52,8 @@ void service_errand_begin(struct sr_service *service, struct service_errand *err
     errand->service = service;
     errand->has_client = true;
     errand->actor = sr_strdup(call->actor);
+    sr_buf_append(&errand->client, call->client.data, call->client.size);
+    call->on_fail = NULL; /* our own calls are audited */
     errand->token = sr_strdup(call->token);
     errand->step = step;
     sr_list_init(&errand->ready);
@@ -190,6 +192,7 @@ void service_errand_ask(struct service_errand *errand, const char *path,
                                     .path = path,
                                     .message = {errand->request.data, errand->request.size},
                                     .actor = errand->actor,
+                                    .client = {errand->client.data, errand->client.size},
                                     .token = errand->token,
                                     .started_ns = sr_clock_monotonic_ns(),
                                     .deadline_ns = UINT64_MAX};
@@ -248,6 +251,7 @@ static void free_errand(struct service_errand *errand)
     sr_secret_wipe(errand->token, strlen(errand->token));
     sr_free(errand->token);
     sr_free(errand->actor);
+    sr_buf_close(&errand->client);
     sr_free(errand);
 }
 

@@ -33,6 +33,7 @@ struct service_errand {
     bool finishes;   /* `step` gets the answer of our own call even when the client is gone */
     bool wants_tick; /* `step` runs with the next tick */
     char *actor;
+    struct sr_buf client;
     char *token; /* a secret */
 
     /* Our own call. */

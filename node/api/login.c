@@ -24,6 +24,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
 #include "node/cluster/token.h"
@@ -277,7 +278,9 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
                              user == NULL ? 0 : user->since, on_checked);
     } else if (known->number != 0 && !sr_access_has_failed(service->access, user->name) &&
                is_young(service, known->number)) {
-        reply_token(service, call, known->number);
+        if (service_audit_admits(service, call, message, AUDITED)) {
+            reply_token(service, call, known->number);
+        }
     } else {
         begin_session(service, call, request->name, user->since);
     }

@@ -20,6 +20,10 @@ enum { STREAM = 8 };
 enum { OPEN = 16 };
 /* Only for the role root, or, while authentication is off, for administrators. */
 enum { ROOT = 32 };
+/* For what makes no command, since commands have their entries in the audit log anyway (audit.c).
+ * AUDITED: it runs once its entry is committed. NOTED: its entry is proposed, but it runs at once,
+ * as it must work without a majority. */
+enum { AUDITED = 256, NOTED = 512 };
 
 struct service_method {
     const char *path;
@@ -27,6 +31,9 @@ struct service_method {
     void (*run)(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
     unsigned also; /* ON_LEARNER, ON_QUARANTINED, GUARDED, STREAM, OPEN, ROOT */
 };
+
+/* api.c: the row of @path. NULL: there is none. */
+const struct service_method *service_method_of(const char *path);
 
 /* refusal.c */
 /* Why this node does not serve @method now, or not with this certificate. SR_API_NONE: it does. */

@@ -72,7 +72,7 @@ void service_range(struct sr_service *service, struct sr_call *call, ProtobufCMe
         return;
     }
     service_pending_keep_range(pending, request);
-    if (request->serializable) {
+    if (request->serializable || call->is_recorded) { /* its entry was as good as a read index */
         make_ready(service, pending);
     } else {
         service_read_ask(service, pending);
@@ -99,7 +99,7 @@ void service_txn(struct sr_service *service, struct sr_call *call, ProtobufCMess
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
         return;
     }
-    if (writes || sr_txn_is_serializable(request)) {
+    if (writes || sr_txn_is_serializable(request) || call->is_recorded) {
         make_ready(service, pending);
     } else {
         service_read_ask(service, pending);

@@ -27,6 +27,7 @@ enum service_kind {
     SERVICE_PROBE,    /* a member's answer at its new address: then the call runs again */
     SERVICE_LEASE,    /* a read index, with what the leader says of the lease: then it reads */
     SERVICE_RENEWALS, /* the same for all that a stream renews: then it answers them */
+    SERVICE_AUDIT,    /* its entry in the audit log: then it runs again */
     SERVICE_HASH,     /* a thread that hashes or checks its password */
     SERVICE_REFUSAL,  /* a read index: then the call runs again, as it may have been refused too
                          early */
@@ -157,6 +158,7 @@ struct sr_service {
 
     struct sr_access *access; /* users, roles and sessions, as this loop knows them */
     struct service_logins *logins;
+    struct service_audit *audit;
     uint64_t own_origin; /* of commands that this loop proposes on its own account */
     uint64_t own_sequence;
     uint64_t rules_told_ns;

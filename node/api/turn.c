@@ -3,6 +3,7 @@
  * What a service does when mail or a tick wakes its loop. Answers in the mail find their calls by
  * sequence. Then reads and watches get their turn.
  */
+#include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
 
@@ -70,6 +71,7 @@ void service_on_tick(void *arg, uint64_t now_ns)
     service_streams_tick(service, now_ns);
     service_jobs_reap(service, false);
     service_users_tick(service, now_ns);
+    service_audit_tick(service, now_ns);
     service->lacks_room = false;
     service_read_turn(service);
     service_watches_turn(service);

@@ -3,6 +3,7 @@
  * etcd's Watch: one call has many watchers. Its client creates and cancels them, and asks how far
  * they are. A request whose answer the client does not take now has no effect. It comes again.
  */
+#include "node/api/audit.h"
 #include "node/api/watch_internal.h"
 #include "proto/message.h"
 #include "storage/keys/seal.h"
@@ -68,7 +69,8 @@ static bool create_watcher(struct service_watches *watches, struct watch_stream 
     int64_t published = published_revision(watches);
     struct sr_interval interval = interval_of(request);
     const char *reason = NULL;
-    enum watch_permission permission = watch_ask(watches, stream, &interval, &reason);
+    enum watch_permission permission =
+        watch_ask(watches, stream, &interval, request->start_revision, &reason);
     if (permission != WATCH_PERMITTED) {
         return permission == WATCH_REFUSED && refuse_watcher(watches, stream, published, reason);
     }
@@ -233,6 +235,9 @@ static bool is_over(const struct watch_stream *stream)
 static void on_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
 {
     struct watch_stream *watch = stream_of(stream);
+    if (watch_lacks_audit(service->watches, watch)) {
+        watch->denied = SR_API_LEADER_CHANGED; /* which makes every client watch again */
+    }
     if (watch->denied != SR_API_NONE) {
         service_stream_fail(service, stream, watch->denied);
         return;
@@ -284,8 +289,13 @@ void watch_take_first(struct service_watches *watches, struct watch_stream *watc
         (const Etcdserverpb__WatchRequest *)sr_message_unpack(
             &etcdserverpb__watch_request__descriptor, arena, watch->first.data, watch->first.size,
             NULL);
+    bool is_taken = request != NULL && take_request(watches, watch, request);
+    if (!is_taken && watch->stream.call->state != NULL) {
+        sr_arena_reset(arena);
+        return; /* now it waits for its entry in the audit log */
+    }
     sr_buf_close(&watch->first);
-    if (request == NULL || !take_request(watches, watch, request)) {
+    if (!is_taken) {
         service_stream_fail(watches->service, &watch->stream, SR_API_TOO_MANY_REQUESTS);
     } else {
         sr_call_resume(watch->stream.call); /* further requests have waited meanwhile */
@@ -298,6 +308,7 @@ void service_watch(struct sr_service *service, struct sr_call *call, ProtobufCMe
     static const struct service_stream_kind kind = {
         .message = on_message, .half_close = on_half_close, .tick = on_tick, .free = on_free};
     struct watch_stream *watch = sr_zalloc(sizeof(*watch));
+    watch->audit_epoch = service_audit_record(service)->policy_epoch;
     sr_list_init(&watch->all);
     sr_list_init(&watch->blocked);
     sr_list_init(&watch->watchers);

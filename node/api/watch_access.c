@@ -9,8 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "node/api/watch_internal.h"
+#include "storage/audit/keys.h"
 
 /* As etcd gives it, and as clients look for it: the text of an error of Go's gRPC. */
 static void describe_refusal(enum sr_api_error error, char out[WATCH_REFUSAL_MAX])
@@ -28,7 +30,7 @@ static void describe_refusal(enum sr_api_error error, char out[WATCH_REFUSAL_MAX
 static void ask_again(struct sr_service *service, struct sr_call *call, uint64_t tag,
                       struct sr_answer *answer)
 {
-    (void)tag;
+
     struct service_stream *stream = call->stream;
     if (answer->error != SR_API_NONE) {
         service_stream_fail(service, stream, answer->error);
@@ -36,6 +38,7 @@ static void ask_again(struct sr_service *service, struct sr_call *call, uint64_t
     }
     struct watch_stream *watch = sr_container(stream, struct watch_stream, stream);
     watch->is_caught_up = true;
+    watch->is_recorded = tag == 1;
     if (watch->first.size > 0) {
         watch_take_first(service->watches, watch);
     } else {
@@ -55,12 +58,41 @@ static bool catch_up(struct sr_service *service, struct watch_stream *stream)
         return false;
     }
     pending->then = ask_again;
+    pending->tag = 0;
     service_read_ask(service, pending);
     return true;
 }
 
+/* Begin a note for the audit log. Returns the user. */
+static const char *describe_watcher(struct sr_service *service, const struct sr_call *call,
+                                    const struct sr_interval *interval, int64_t start_revision)
+{
+    const char *user = service_audit_describe(service, call, NULL);
+    sr_audit_keys_add(&service->audit->description.keys, SR_AUDIT_READ, interval->begin,
+                      interval->end);
+    sr_audit_detail(&service->audit->description, "start_revision", "%lld",
+                    (long long)start_revision);
+    return user;
+}
+
+static enum watch_permission record_watcher(struct sr_service *service, struct sr_call *call,
+                                            const struct sr_interval *interval,
+                                            int64_t start_revision, const char **ret_reason)
+{
+    if (call->state != NULL) {
+        return WATCH_LATER;
+    }
+    const char *user = describe_watcher(service, call, interval, start_revision);
+    enum sr_api_error error = service_takes_puts(service)
+                                  ? service_audit_await(service, call, user, ask_again)
+                                  : SR_API_NO_SPACE;
+    *ret_reason = sr_api_error_text(error);
+    return error == SR_API_NONE ? WATCH_LATER : WATCH_REFUSED;
+}
+
 enum watch_permission watch_ask(struct service_watches *watches, struct watch_stream *stream,
-                                const struct sr_interval *interval, const char **ret_reason)
+                                const struct sr_interval *interval, int64_t start_revision,
+                                const char **ret_reason)
 {
     struct sr_service *service = watches->service;
     Strongroom__Caller caller;
@@ -68,9 +100,20 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
     enum sr_api_error error = service_permits(service, stream->stream.call, SR_RIGHT_READ,
                                               interval->begin, interval->end);
     bool is_final = stream->is_caught_up;
+    bool is_recorded = stream->is_recorded;
     stream->is_caught_up = false;
+    stream->is_recorded = false;
     if (error != SR_API_NONE && !is_final && catch_up(service, stream)) {
         return WATCH_LATER;
+    }
+    struct sr_call *call = stream->stream.call;
+    if (error == SR_API_NONE && !is_recorded && service_audit_covers(service, interval)) {
+        return record_watcher(service, call, interval, start_revision, ret_reason);
+    }
+    if (error != SR_API_NONE && service_audit_is_on(service)) {
+        service_audit_refused(service, call,
+                              describe_watcher(service, call, interval, start_revision),
+                              sr_audit_outcome(error));
     }
     if (error != SR_API_NONE) {
         describe_refusal(error, watches->refusal);
@@ -142,4 +185,18 @@ void watch_check_users(struct service_watches *watches)
         next = at->next;
         check_stream(watches, sr_container(at, struct watch_stream, all));
     }
+}
+
+bool watch_lacks_audit(struct service_watches *watches, struct watch_stream *stream)
+{
+    uint64_t epoch = service_audit_record(watches->service)->policy_epoch;
+    bool lacks = false;
+    for (struct sr_list *at = stream->watchers.next;
+         !lacks && stream->audit_epoch != epoch && at != &stream->watchers; at = at->next) {
+        const struct watcher *watcher = sr_container(at, struct watcher, of_stream);
+        const struct sr_interval interval = watch_set_interval(watcher->set);
+        lacks = service_audit_covers(watches->service, &interval);
+    }
+    stream->audit_epoch = epoch;
+    return lacks;
 }

@@ -42,6 +42,8 @@ struct watch_stream {
     uint64_t user_since;
     enum sr_api_error denied; /* its client cannot be told so: the next tick ends the call */
     bool is_caught_up;        /* this node, since the client's request came first */
+    bool is_recorded;         /* that request, in the audit log */
+    uint64_t audit_epoch;     /* of the policy that its watchers were checked against */
     struct sr_buf first;      /* the first request, packed, if it has to wait for that */
 };
 
@@ -156,7 +158,11 @@ enum watch_permission { WATCH_PERMITTED, WATCH_REFUSED, WATCH_LATER };
 /* Whether the user of @stream may watch @interval. LATER: the request comes again by itself. If
  * REFUSED, *ret_reason is for the client, and valid until the next call. */
 enum watch_permission watch_ask(struct service_watches *watches, struct watch_stream *stream,
-                                const struct sr_interval *interval, const char **ret_reason);
+                                const struct sr_interval *interval, int64_t start_revision,
+                                const char **ret_reason);
+/* Whether the audit has a new policy, which covers what @stream watches. Then it must end, and its
+ * client watches again. */
+bool watch_lacks_audit(struct service_watches *watches, struct watch_stream *stream);
 /* If users, roles or permissions have changed, cancel what is not permitted any more. To be called
  * after a view was opened and before its events are sent. */
 void watch_check_users(struct service_watches *watches);

@@ -6,6 +6,7 @@
  */
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
 #include "proto/command.h"
@@ -53,6 +54,10 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         command->request_id.len = sizeof(call->request_id);
     }
     command->actor = service_unconst(call->actor);
+    if (service_audit_is_on(service)) {
+        command->client =
+            (ProtobufCBinaryData){call->client.size, service_unconst(call->client.data)};
+    }
     Strongroom__Caller caller;
     if (service_acts_at(service, SR_FEATURE_LEVEL_LEASES)) {
         service_fill_caller(service, call, &caller);
@@ -71,6 +76,7 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         service_pending_fail(service, pending, error);
         return NULL;
     }
+    call->on_fail = NULL; /* apply records what becomes of it */
     return pending;
 }
 

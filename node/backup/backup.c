@@ -82,6 +82,8 @@ static int write_archive(struct sr_backup *backup, const struct sr_archive_keys 
     struct sr_archive_mark *marks =
         sr_marks_after(context->marks, backup->since, &options.mark_count);
     options.marks = marks;
+    options.audit_since =
+        sr_backup_audit_since(backup->record, backup->config->name, backup->since);
     int status = sr_archive_write_changes(context->store, backup->since, 0, &options, sink,
                                           &backup->info, err);
     sr_free(marks);
@@ -147,6 +149,12 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
         seen_ms > 0 && seen_ms < backup->begun_ms ? seen_ms : backup->begun_ms;
     if (backup->kind == SR_ARCHIVE_CHANGES && backup->info.newest_time_ms > 0) {
         backup->newest_change_ms = backup->info.newest_time_ms;
+    }
+    const Strongroom__OffsiteChain *chain =
+        sr_backup_chain(backup->record, backup->config->name, backup->kind);
+    if (backup->kind == SR_ARCHIVE_CHANGES && chain != NULL &&
+        chain->until_revision == backup->info.header.revision) {
+        backup->newest_change_ms = chain->newest_change_ms; /* only the audit log has grown */
     }
     backup->ended_ms = context->env.wall_ms(context->env.arg);
     if (backup->ended_ms < backup->begun_ms) { /* the clock was set back meanwhile */

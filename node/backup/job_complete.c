@@ -87,6 +87,7 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
     done.locked_until_ms = backup->locked_until_ms;
     done.state_hash = bytes_of(backup->info.state_hash, sizeof(backup->info.state_hash));
     done.go_on = go_on;
+    done.audit_until = backup->info.audit.head.number;
     if (job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
         done.since_revision = backup->info.header.since;
         memcpy(keys, job->context->keys, sizeof(keys));

@@ -8,6 +8,7 @@
 #include "node/backup/job.h"
 #include "node/backup/job_internal.h"
 #include "proto/level.h"
+#include "storage/mvcc/audit_table.h"
 
 uint64_t job_now_ns(const struct sr_backup_job *job)
 {
@@ -82,6 +83,13 @@ static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__Of
            (changes != NULL && changes->since_revision > newest->revision);
 }
 
+/* A restore looks for entries of the audit log only behind a full backup that has some. */
+static bool lacks_audit(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+{
+    return sr_store_audit_span(job->context->store).head.number > 0 &&
+           sr_backup_chain(record, job->config->name, SR_ARCHIVE_FULL)->audit_until == 0;
+}
+
 static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
 {
     const struct sr_backup_context *context = job->context;
@@ -91,7 +99,7 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteReco
     return atomic_load(&job->wanted) || patient ||
            (newest != NULL &&
             (newest->revision <= atomic_load(&job->needed_beyond) ||
-             is_newest_lost(job, record, newest) ||
+             is_newest_lost(job, record, newest) || lacks_audit(job, record) ||
              !sr_backup_can_open(record, newest) || /* a new one is signed with the current key, and
                                                      * names the others */
              are_keys_changed(job, record, newest))) ||
@@ -102,7 +110,10 @@ static bool are_changes_due(struct sr_backup_job *job, const Strongroom__Offsite
 {
     int64_t since = 0;
     uint64_t every_ns = job->context->config->changes_every_ms * UINT64_C(1000000);
-    return job_since(job, record, &since) && sr_store_revision(job->context->store) > since &&
+    return job_since(job, record, &since) &&
+           (sr_store_revision(job->context->store) > since ||
+            sr_store_audit_span(job->context->store).head.number >
+                sr_backup_audit_since(record, job->config->name, since)) &&
            (job->last_look_ns == 0 || job_now_ns(job) - job->last_look_ns >= every_ns);
 }
 

@@ -22,6 +22,7 @@
 #include "node/backup/prune_internal.h"
 #include "node/backup/retention.h"
 #include "proto/level.h"
+#include "storage/state/audit.h"
 
 #define DAY_MS UINT64_C(86400000)
 
@@ -206,6 +207,8 @@ static void find_changes(struct prune *prune)
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     prune->changes_until =
         sr_retention_changes(prune->job->context->config, prune->list, prune->count, prune->now_ms);
+    /* Those at the revision of a full backup may have later entries of the audit log. */
+    prune->changes_until -= sr_store_audit_epoch(prune->job->context->store) > 0;
     sr_object_prefix(prune->place, SR_ARCHIVE_CHANGES, prefix);
     (void)sr_target_list(prune->job->target, prefix, each_change, prune, &err);
 }

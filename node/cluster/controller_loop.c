@@ -9,6 +9,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/cluster/audit_policy.h"
+#include "proto/level.h"
 
 #define TICK_MS 1000
 /* While there is no record. Members cannot be changed without one, so it should come soon. */
@@ -179,6 +181,12 @@ static void *run_rounds(void *arg)
     unsigned tick_ms = 0;
     while (wait_a_round(loop, tick_ms)) {
         tick_ms = sr_controller_tick(loop->controller) ? TICK_MS : BOOTSTRAP_TICK_MS;
+        if (sr_controller_feature_level(loop->controller) >= SR_FEATURE_LEVEL_AUDIT) {
+            sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
+                                 loop->options.proposer);
+        }
+        Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
+        sr_audit_report(loop->options.store, &wanted);
     }
     return NULL;
 }

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/secret.h"
 #include "proto/level.h"
+#include "storage/state/audit.h"
 #include "storage/state/backups.h"
 
 /* How long to wait after a proposal. */
@@ -143,7 +144,9 @@ void sr_sealing_tick(struct sr_sealing *sealing, const struct sr_controller_opti
     if (sr_store_backups_epoch(options->store) == 0) {
         /* The leader goes first, but its configuration may have no backups. */
         sealing->missed_ms = sealing->missed_ms == 0 ? now_ms : sealing->missed_ms;
-        if (options->offsite && (leads || now_ms - sealing->missed_ms >= LEADER_FIRST_MS)) {
+        bool signs_audit = leads && sr_store_audit_epoch(options->store) > 0;
+        if ((options->offsite || signs_audit) &&
+            (leads || now_ms - sealing->missed_ms >= LEADER_FIRST_MS)) {
             found_catalogue(env);
             sealing->after_ms = now_ms + RETRY_MS;
         }

@@ -120,6 +120,12 @@ struct sr_config {
         uint64_t token_age_ms;     /* default a day */
     } login;
     struct {
+        bool enabled;
+        char **reads; /* prefixes */
+        unsigned reads_count;
+        uint64_t retention_ms; /* default six years */
+    } audit;
+    struct {
         uint64_t
             bytes_per_second; /* of snapshots sent to members that are far behind; 0: no limit */
     } image;

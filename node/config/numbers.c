@@ -66,6 +66,7 @@ static const struct number numbers[] = {
     NUMBER(storage.start_check_bytes, 0, TIB, 64 * MIB),
     NUMBER(storage.scrub_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB),
     NUMBER(storage.scrub_interval_ms, 100, UINT64_C(366) * 86400000, 86400000),
+    NUMBER(audit.retention_ms, 1000, 3155760000000, 189388800000),
     NUMBER(login.password_length, 0, 128, 0),
     NUMBER(login.password_classes, 0, 4, 0),
     NUMBER(login.attempts_max, 0, 1000, 10),

@@ -18,6 +18,7 @@
 #define PEER      __typeof__(((struct sr_config *)0)->peer)
 #define ADMIN     __typeof__(((struct sr_config *)0)->admin)
 #define STORAGE   __typeof__(((struct sr_config *)0)->storage)
+#define AUDIT     __typeof__(((struct sr_config *)0)->audit)
 #define LOGIN     __typeof__(((struct sr_config *)0)->login)
 #define SNAPSHOT  __typeof__(((struct sr_config *)0)->image)
 #define LOG       __typeof__(((struct sr_config *)0)->log)
@@ -154,6 +155,14 @@ static const cyaml_schema_field_t login_fields[] = {
     CYAML_FIELD_UINT("token_age_ms", IF_GIVEN, LOGIN, token_age_ms),
     CYAML_FIELD_END};
 
+static const cyaml_schema_value_t prefix_value = {
+    CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 0, SR_KEY_BYTES_MAX)};
+
+static const cyaml_schema_field_t audit_fields[] = {
+    FIELD_BOOL(AUDIT, enabled),
+    CYAML_FIELD_SEQUENCE("reads", OPTIONAL, AUDIT, reads, &prefix_value, 0, SR_AUDIT_READS_MAX),
+    CYAML_FIELD_UINT("retention_ms", IF_GIVEN, AUDIT, retention_ms), CYAML_FIELD_END};
+
 static const cyaml_schema_field_t snapshot_fields[] = {
     CYAML_FIELD_UINT("bytes_per_second", IF_GIVEN, SNAPSHOT, bytes_per_second), CYAML_FIELD_END};
 
@@ -246,6 +255,7 @@ static const cyaml_schema_field_t config_fields[] = {
     CYAML_FIELD_MAPPING("peer", CYAML_FLAG_DEFAULT, struct sr_config, peer, peer_fields),
     CYAML_FIELD_MAPPING("admin", IF_GIVEN, struct sr_config, admin, admin_fields),
     CYAML_FIELD_MAPPING("storage", IF_GIVEN, struct sr_config, storage, storage_fields),
+    CYAML_FIELD_MAPPING("audit", IF_GIVEN, struct sr_config, audit, audit_fields),
     CYAML_FIELD_MAPPING("login", IF_GIVEN, struct sr_config, login, login_fields),
     CYAML_FIELD_MAPPING("image", IF_GIVEN, struct sr_config, image, snapshot_fields),
     CYAML_FIELD_MAPPING_PTR("offsite", OPTIONAL, struct sr_config, offsite, offsite_fields),

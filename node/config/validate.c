@@ -277,6 +277,10 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         return sr_config_refuse(source, err, "storage.keep_history_revisions",
                                 "storage.keep_history_ms is set: only one of the two can be");
     }
+    if (config->audit.reads_count > 0 && !config->audit.enabled) {
+        return sr_config_refuse(source, err, "audit.reads",
+                                "nothing is recorded without audit.enabled: true");
+    }
     if (config->peer.tick_ms * 3 > config->peer.election_timeout_ms) {
         return sr_config_refuse(source, err, "peer.tick_ms",
                                 "%u is more than a third of peer.election_timeout_ms (%u)",

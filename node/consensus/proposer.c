@@ -181,6 +181,33 @@ enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revi
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
+enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
+                                           const Strongroom__V1__AuditChange *change,
+                                           const char *actor, unsigned timeout_ms)
+{
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
+    command.audit = lend(change);
+    return propose_command(proposer, &command, actor, timeout_ms);
+}
+
+enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,
+                                    const char *detail, const char *actor, unsigned timeout_ms)
+{
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__V1__AuditNote note = STRONGROOM__V1__AUDIT_NOTE__INIT;
+    unsigned level = atomic_load(&proposer->level);
+    if (level < SR_FEATURE_LEVEL_AUDIT) {
+        return level == 0 ? SR_API_CLUSTER_UNKNOWN : SR_API_NONE;
+    }
+    note.operation = lend(operation);
+    note.outcome = lend("ok");
+    note.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, lend(detail)};
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE;
+    change.note = &note;
+    return sr_proposer_audit_change(proposer, &change, actor, timeout_ms);
+}
+
 void sr_proposer_set_level(struct sr_proposer *proposer, unsigned level)
 {
     atomic_store(&proposer->level, level);

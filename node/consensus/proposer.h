@@ -9,6 +9,7 @@
 #include "node/consensus/answer.h"
 #include "node/consensus/consensus.h"
 #include "proto/api_error.h"
+#include "proto/audit.pb-c.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/offsite.pb-c.h"
 
@@ -39,6 +40,14 @@ enum sr_api_error sr_proposer_backups(struct sr_proposer *proposer,
 /* The same for a compaction to @revision, as a client asks for it. */
 enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,
                                       const char *actor, unsigned timeout_ms);
+/* The same for the audit log. The cluster must act at feature level 7. */
+enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
+                                           const Strongroom__V1__AuditChange *change,
+                                           const char *actor, unsigned timeout_ms);
+/* Put an event into the audit log: @operation as "node.unseal", and a @detail without secrets. NONE
+ * also while the audit is off. CLUSTER_UNKNOWN: the feature level is not known yet. */
+enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *operation,
+                                    const char *detail, const char *actor, unsigned timeout_ms);
 /* The controller says at which feature level the cluster acts. 0, as at first: not known. Any
  * thread. */
 void sr_proposer_set_level(struct sr_proposer *proposer, unsigned level);

@@ -100,6 +100,8 @@ bool sr_stream_speaks(const struct sr_stream *stream, const char *protocol);
 bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name);
 /* SHA-256 of the public key in that certificate. False: there is none. */
 bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
+/* The serial number of its certificate, big-endian. It lives as long as the stream. */
+struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
 /* Address of the other side for logs, "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
 

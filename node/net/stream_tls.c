@@ -125,6 +125,12 @@ const char *sr_stream_peer_name(const struct sr_stream *stream)
     return stream->peer_name;
 }
 
+struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream)
+{
+    const ASN1_INTEGER *serial = X509_get0_serialNumber(SSL_get0_peer_certificate(stream->ssl));
+    return (struct sr_bytes){ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial)};
+}
+
 bool sr_stream_speaks(const struct sr_stream *stream, const char *protocol)
 {
     return sr_tls_speaks(stream->ssl, protocol);

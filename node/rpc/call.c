@@ -52,6 +52,7 @@ struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_
     call->call.path = "";
     call->call.token = "";
     call->call.actor = connection->actor;
+    call->call.client = (struct sr_bytes){connection->client, connection->client_size};
     call->call.started_ns = sr_clock_monotonic_ns();
     call->call.deadline_ns = UINT64_MAX;
 
@@ -165,4 +166,16 @@ void rpc_call_refuse(struct rpc_call *call, enum sr_grpc_code code, const char *
 void rpc_call_expire(struct rpc_call *call)
 {
     rpc_call_refuse(call, sr_api_error_code(SR_API_DEADLINE), sr_api_error_text(SR_API_DEADLINE));
+}
+
+void rpc_note_client(struct rpc_connection *connection, const struct sr_stream *stream)
+{
+    struct sr_bytes serial = sr_stream_peer_serial(stream);
+    const char *address = sr_stream_peer_address(stream);
+    size_t size = serial.size < SR_SERIAL_BYTES_MAX ? serial.size : SR_SERIAL_BYTES_MAX;
+    size_t address_size = strnlen(address, SR_CLIENT_BYTES_MAX - 1 - size);
+    connection->client[0] = (uint8_t)size;
+    memcpy(connection->client + 1, serial.data, size);
+    memcpy(connection->client + 1 + size, address, address_size);
+    connection->client_size = 1 + size + address_size;
 }

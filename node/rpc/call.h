@@ -42,9 +42,16 @@ struct sr_call {
     bool has_leader;      /* metadata hasleader: true */
     bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits */
     uint8_t request_id[16];
+    struct sr_bytes client; /* size u8 and serial number of its certificate, then its address */
     bool is_secret; /* set by the service: the request has a password, and its memory is wiped */
     void *state;    /* the service's own; NULL at first */
     void *stream;   /* likewise, for calls with several messages */
+
+    /* The service's own, for its audit. It hears of an error before the client does. */
+    void (*on_fail)(void *arg, const struct sr_call *call, enum sr_grpc_code code,
+                    const char *text);
+    void *on_fail_arg;
+    bool is_recorded;
 };
 
 /* ---- Ends: exactly one of them, unless on_cancel came ---- */
@@ -65,6 +72,9 @@ static inline void sr_call_end(struct sr_call *call)
 /* Answer with an error, or end a stream with one. @text is percent-encoded as needed. */
 static inline void sr_call_fail(struct sr_call *call, enum sr_grpc_code code, const char *text)
 {
+    if (call->on_fail != NULL) {
+        call->on_fail(call->on_fail_arg, call, code, text);
+    }
     call->operations->refuse(call, code, text);
 }
 

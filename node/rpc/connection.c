@@ -152,6 +152,7 @@ static void on_open(void *arg, struct sr_stream *stream)
         return;
     }
     snprintf(connection->actor, sizeof(connection->actor), "%s", name);
+    rpc_note_client(connection, stream);
     if (sr_stream_speaks(stream, "h2")) {
         rpc_protocol_begin(connection, true);
     }

@@ -180,6 +180,8 @@ struct rpc_connection {
     size_t answer_bytes;     /* of answers that nghttp2 has not fetched yet */
     size_t answers_waiting;  /* the number of these answers */
     char actor[SR_ACTOR_BYTES_MAX + 1];
+    uint8_t client[SR_CLIENT_BYTES_MAX]; /* as in struct sr_call */
+    size_t client_size;
 };
 
 /* Take over @fd, which comes from @host and is counted in the metrics already. */
@@ -333,5 +335,8 @@ struct sr_rpc {
     unsigned loop_count;
     struct rpc_loop loops[RPC_LOOPS_MAX];
 };
+
+/* call.c: keep what the calls of @connection tell the audit of its client. */
+void rpc_note_client(struct rpc_connection *connection, const struct sr_stream *stream);
 
 #endif

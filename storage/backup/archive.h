@@ -64,6 +64,7 @@ struct sr_archive_info {
     struct sr_archive_header header;
     uint8_t content[SR_SNAPSHOT_HASH_BYTES]; /* hash of the chunks; equal for equal content */
     uint8_t state_hash[32];                  /* at @header.revision; zeros when it is not known */
+    struct sr_audit_span audit;              /* its entries; zeros: there is no audit log */
     int64_t compact_revision;
     uint64_t chunks;
     uint64_t versions;
@@ -83,8 +84,9 @@ struct sr_archive_options {
      * earlier. */
     const struct sr_archive_mark *marks;
     size_t mark_count;
-    uint64_t time_ms;    /* now */
-    uint64_t cluster_id; /* the id in the header; 0: that of the store */
+    uint64_t audit_since; /* the last entry of the audit log that is backed up already */
+    uint64_t time_ms;     /* now */
+    uint64_t cluster_id;  /* the id in the header; 0: that of the store */
 };
 
 /* Write a full backup of @store, as its last flush left it. Compaction waits meanwhile, within the

@@ -48,6 +48,8 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
     }
     check->request_count = header.request_count;
     check->lease_count = header.lease_count;
+    check->info.audit = state->audit;
+    check->audit = state->audit.base;
     check->position.request = header.request_first;
     check->info.compact_revision = state->compact_revision;
     memcpy(check->info.state_hash, state->hash, sizeof(check->info.state_hash));
@@ -72,6 +74,8 @@ static int check_changes_header(struct sr_archive_check *check, struct sr_bytes 
     }
     check->request_revision = info->since + !header.has_since;
     check->has_leases = header.has_leases;
+    check->info.audit = info->audit;
+    check->audit = info->audit.base;
     check->mark.revision = info->since;
     check->info.compact_revision = info->compact_revision;
     memcpy(check->info.state_hash, info->state_hash, sizeof(check->info.state_hash));
@@ -198,6 +202,20 @@ static int check_leases(struct sr_archive_check *check, struct sr_reader *reader
     return status;
 }
 
+static int check_audit(struct sr_archive_check *check, struct sr_reader *reader, struct sr_err *err)
+{
+    struct sr_audit_block block;
+    int status = SR_OK;
+
+    do {
+        status = check->position.versions == 0 && sr_audit_block_read(reader, &block)
+                     ? sr_audit_follow(&check->audit, &block, err)
+                     : sr_audit_fault(err, check->audit.number + 1,
+                                      "a block is cut, or has no place there");
+    } while (status == SR_OK && sr_reader_left(reader) > 0);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
+}
+
 static int check_mark(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_archive_mark mark = {0};
@@ -233,7 +251,11 @@ static int check_trailer(struct sr_archive_check *check, struct sr_bytes data, s
     if (full && check->leases != check->lease_count) {
         return sr_err_set(err, SR_CORRUPT, "leases are missing");
     }
-    if (!full && (position->versions == 0 || position->revision != check->info.header.revision)) {
+    if (!sr_audit_link_equal(&check->audit, &check->info.audit.head)) {
+        return sr_err_set(err, SR_CORRUPT, "the audit log does not end at its head");
+    }
+    if (!full && check->info.header.since < check->info.header.revision &&
+        (position->versions == 0 || position->revision != check->info.header.revision)) {
         return sr_err_set(err, SR_CORRUPT, "the last revisions are missing");
     }
     check->ended = true;
@@ -263,6 +285,9 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     }
     if (kind == SR_SNAPSHOT_VERSIONS) {
         return check_versions(check, &reader, err);
+    }
+    if (kind == SR_SNAPSHOT_AUDIT) {
+        return check_audit(check, &reader, err);
     }
     if (kind == SR_SNAPSHOT_LEASES) {
         return check_leases(check, &reader, err);

@@ -20,6 +20,7 @@ struct sr_archive_check {
     bool has_leases;             /* incremental */
     int64_t request_revision;    /* incremental: the revision of the last request */
     struct sr_archive_mark mark; /* incremental: the last mark */
+    struct sr_audit_link audit;  /* so far */
     bool ended;
 };
 

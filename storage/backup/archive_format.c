@@ -46,7 +46,7 @@ static bool is_possible(const struct sr_archive_header *header)
 
     return (full || header->kind == SR_ARCHIVE_CHANGES) && header->index > 0 &&
            header->revision >= 1 && header->revision < INT64_MAX && header->since >= 0 &&
-           (full ? header->since == 0 : header->since < header->revision);
+           (full ? header->since == 0 : header->since <= header->revision);
 }
 
 int sr_archive_header_unpack(const uint8_t *data, struct sr_archive_header *ret,

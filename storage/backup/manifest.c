@@ -78,6 +78,11 @@ static void add_info(struct sr_manifest_draft *draft)
     manifest->newest_change_ms = info->newest_time_ms;
     manifest->compact_revision = info->compact_revision;
     manifest->versions = info->versions;
+    if (info->audit.head.number > 0) {
+        manifest->audit_since = info->audit.base.number;
+        manifest->audit_until = info->audit.head.number;
+        manifest->audit_hash = lend(info->audit.head.hash, SR_AUDIT_HASH_BYTES);
+    }
 }
 
 void sr_manifest_draft_init(struct sr_manifest_draft *draft, uint64_t sequence,

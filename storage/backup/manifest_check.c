@@ -51,6 +51,11 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
         info->versions != said->versions) {
         return swapped(manifest, err, "it has another content");
     }
+    if (info->audit.head.number != said->audit_until ||
+        (said->audit_until > 0 &&
+         memcmp(info->audit.head.hash, said->audit_hash.data, SR_AUDIT_HASH_BYTES) != 0)) {
+        return swapped(manifest, err, "its audit log has another head");
+    }
     if (said->state_hash.len > 0 &&
         memcmp(info->state_hash, said->state_hash.data, said->state_hash.len) != 0) {
         return swapped(manifest, err, "it has another state hash");

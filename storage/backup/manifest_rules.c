@@ -133,7 +133,9 @@ static int check_hashes(const Strongroom__Manifest *manifest, struct sr_err *err
 {
     if (manifest->archive_id.len != SR_ARCHIVE_ID_BYTES ||
         !is_id_or_none(&manifest->base_archive_id) || !is_hash_or_none(&manifest->state_hash) ||
-        !is_hash(&manifest->content_hash) || !is_hash(&manifest->sha256)) {
+        !is_hash(&manifest->content_hash) ||
+        manifest->audit_hash.len != (manifest->audit_until > 0 ? SR_AUDIT_HASH_BYTES : 0) ||
+        !is_hash(&manifest->sha256)) {
         return wrong(err, "a hash or an id is missing or has a wrong length");
     }
     if (manifest->archive_kek_id.len + manifest->n_recovery_key_ids == 0 ||

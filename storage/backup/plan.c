@@ -128,6 +128,15 @@ static bool take_changes(struct sr_planning *planning, struct sr_manifest *manif
     return planning->is_vouching;
 }
 
+/* Whether @manifest has something that @plan lacks: revisions, or only entries of the audit log. */
+static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *said = manifest->said;
+    return said->until_revision > plan->revision ||
+           (said->until_revision == plan->revision &&
+            said->audit_until > sr_plan_last(plan)->said->audit_until);
+}
+
 /* Open the incremental backups after the full one, up to the bound. */
 static int open_changes(struct sr_planning *planning, struct sr_err *err)
 {
@@ -135,8 +144,9 @@ static int open_changes(struct sr_planning *planning, struct sr_err *err)
     size_t first = 0;
     int status = SR_OK;
     plan->changes = sr_calloc(planning->changes_count + 1, sizeof(struct sr_manifest *));
-    while (first < planning->changes_count &&
-           planning->changes[first].revision <= planning->from_revision) {
+    /* The audit log grows without revisions. */
+    int64_t had = planning->from_revision - (sr_plan_base(plan)->said->audit_until > 0);
+    while (first < planning->changes_count && planning->changes[first].revision <= had) {
         first++;
     }
     if (!is_done(planning)) {
@@ -159,8 +169,7 @@ static int check_changes(struct sr_planning *planning, struct sr_err *err)
 {
     const struct sr_plan *plan = planning->plan;
     size_t first = 0;
-    while (first < plan->changes_count &&
-           plan->changes[first]->said->until_revision <= plan->revision) {
+    while (first < plan->changes_count && !is_ahead(plan, plan->changes[first])) {
         first++;
     }
     size_t count = plan->changes_count - first;
@@ -191,6 +200,13 @@ static void add_step(struct sr_planning *planning, size_t at)
         planning->reached_ms = when->latest_ms;
     }
     plan->last_until_ms = is_later ? until_ms - when->behind_ms : 0;
+    uint64_t audit_until = sr_plan_last(plan)->said->audit_until;
+    if (plan->changes[at]->said->audit_since > audit_until) {
+        sr_plan_note(plan,
+                     "entries of the audit log after %" PRIu64
+                     " are missing: it is restored no further",
+                     audit_until);
+    }
     plan->steps[plan->step_count++] = plan->changes[at];
     plan->revision = plan->changes[at]->said->until_revision;
 }
@@ -202,7 +218,7 @@ static struct sr_plan_gap walk(struct sr_planning *planning)
     struct sr_plan_gap gap = {0};
     for (size_t i = 0; i < plan->changes_count && !is_done(planning); i++) {
         const struct sr_manifest *one = plan->changes[i];
-        if (one->said->until_revision <= plan->revision) {
+        if (!is_ahead(plan, one)) {
             continue;
         }
         if (one->said->since_revision > plan->revision) {

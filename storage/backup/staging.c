@@ -85,6 +85,7 @@ void sr_staged_close(struct sr_staged *staged)
     EVP_MD_CTX_free(staged->sum);
     sr_buf_close(&staged->configuration);
     sr_buf_close(&staged->record);
+    sr_buf_wipe(&staged->audit_record);
     sr_free(staged);
 }
 
@@ -290,6 +291,10 @@ static void make_final(const struct sr_staged *staged, struct sr_snapshot_header
 {
     *ret = staged->writer->point;
     ret->state = staged->state;
+    if (staged->audit_record.size > 0) {
+        ret->parts[SR_PART_AUDIT].packed =
+            (struct sr_bytes){staged->audit_record.data, staged->audit_record.size};
+    }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);
     ret->state.revision += staged->options.revision_bump;

@@ -171,6 +171,36 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
     return status;
 }
 
+/* ---- The audit log ---- */
+
+/* A restore that stops within an archive still takes all its entries: what they tell has happened.
+ * After a gap it takes none, but goes on with the records. The plan tells of that. */
+static void begin_audit(struct sr_staged *staged, const struct sr_changes_header *header)
+{
+    const struct sr_changes_info *info = &header->info;
+    uint64_t head = staged->state.audit.head.number;
+    bool is_newer = info->audit.head.number > head;
+
+    staged->added = is_newer && info->until == staged->state.revision;
+    staged->takes_audit = is_newer && info->audit.base.number <= head;
+    if (staged->takes_audit) {
+        staged->state.audit = header->audit_log;
+        sr_buf_clear(&staged->audit_record);
+        sr_buf_append(&staged->audit_record, header->audit_record.data, header->audit_record.size);
+    }
+}
+
+static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(data.data, data.size);
+    int status = sr_snapshot_writer_flush(staged->writer, false, err);
+
+    (void)sr_read_u8(&reader); /* its kind */
+    return status == SR_OK && staged->takes_audit
+               ? sr_snapshot_writer_put_audit(staged->writer, &reader, err)
+               : status;
+}
+
 /* ---- Chunks ---- */
 
 static void pass_mark(struct sr_staged *staged)
@@ -203,7 +233,7 @@ static int put_mark(struct sr_staged *staged, struct sr_bytes data, struct sr_er
 int sr_staged_put_changes(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                           struct sr_err *err)
 {
-    struct sr_changes_header header;
+    struct sr_changes_header header = {0};
     int status = SR_OK;
 
     sr_check(staged->phase == SR_STAGED_CHANGES);
@@ -211,6 +241,10 @@ int sr_staged_put_changes(struct sr_staged *staged, const struct sr_snapshot_chu
     case SR_CHANGES_HEADER:
         status = sr_changes_header_unpack(chunk->data, &header, err);
         staged->changes = header.info;
+        begin_audit(staged, &header);
+        break;
+    case SR_SNAPSHOT_AUDIT:
+        status = put_audit(staged, chunk->data, err);
         break;
     case SR_CHANGES_MARK:
         status = put_mark(staged, chunk->data, err);

@@ -36,16 +36,18 @@ struct sr_staged {
     uint64_t versions;
     uint64_t requests;
     uint64_t time_ms;
-    bool original;   /* state.hash is that of the old cluster */
-    EVP_MD_CTX *sum; /* over all versions, as they were put */
+    struct sr_buf audit_record; /* empty: that of the full backup */
+    bool original;              /* state.hash is that of the old cluster */
+    EVP_MD_CTX *sum;            /* over all versions, as they were put */
 
     /* The incremental backup that is being put. */
     struct sr_changes_info changes;
     struct sr_archive_mark mark;
-    int64_t base;   /* the last revision before this archive */
-    bool stopped;   /* the bound is reached; never reset */
-    bool link_open; /* the hash of the last revision is being made */
-    bool added;     /* this archive had something new */
+    bool takes_audit; /* its audit entries go on where ours end */
+    int64_t base;     /* the last revision before this archive */
+    bool stopped;     /* the bound is reached; never reset */
+    bool link_open;   /* the hash of the last revision is being made */
+    bool added;       /* this archive had something new */
     struct sr_statehash *hash;
 
     struct sr_pin pin;

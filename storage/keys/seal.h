@@ -59,6 +59,7 @@ enum {
     SR_DOMAIN_LEASE = 11,
     SR_DOMAIN_SHORT_RECORD = 12, /* this and the next: as the first two, in the short form */
     SR_DOMAIN_SHORT_HEADER = 13,
+    SR_DOMAIN_AUDIT = 14, /* blocks of the audit log */
 };
 
 /* @size random bytes from the system; aborts if there are none. */

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/lease_table.h"
 #include "storage/mvcc/lmdb_format.h"
 #include "storage/mvcc/record.h"
@@ -104,6 +105,9 @@ static int fill(struct flush *flush, struct sr_err *err)
         flush->state = flush->memtable->state;
         status = put_log(flush, err);
         if (status == SR_OK) {
+            status = sr_audit_write(store, flush->txn, flush->memtable, flush->may_remove, err);
+        }
+        if (status == SR_OK) {
             status = sr_requests_write(store, flush->txn, flush->memtable->remembered,
                                        &flush->state.requests, flush->may_remove, err);
         }
@@ -154,6 +158,9 @@ static int commit(struct flush *flush, struct sr_err *err)
 
     flush->txn = NULL;
     sr_histogram_observe(&store->metrics.commit_duration, sr_clock_monotonic_ns() - start_ns);
+    if (status == 0 && flush->state.audit.head.number > 0) {
+        atomic_store(&store->lmdb.has_audit, true);
+    }
     if (status == 0 && flush->state.leases_granted > 0) {
         sr_leases_written(store);
     }
@@ -330,6 +337,12 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     return sr_store_fail(store, &local);
 }
 
+static uint64_t table_bytes(const MDB_stat *stat)
+{
+    return (uint64_t)stat->ms_psize *
+           (stat->ms_branch_pages + stat->ms_leaf_pages + stat->ms_overflow_pages);
+}
+
 static void refresh_sizes(struct sr_store *store)
 {
     struct sr_lmdb *lmdb = &store->lmdb;
@@ -349,8 +362,7 @@ static void refresh_sizes(struct sr_store *store)
         if (mdb_stat(txn, tables[i], &stat) != 0) {
             continue;
         }
-        in_use += (uint64_t)stat.ms_psize *
-                  (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages);
+        in_use += table_bytes(&stat);
         if (tables[i] != lmdb->idx) {
             continue;
         }
@@ -359,6 +371,10 @@ static void refresh_sizes(struct sr_store *store)
                      (int64_t)sr_index_buffer_count(&store->index_buffer));
         sr_gauge_set(&store->metrics.keys,
                      (int64_t)(stat.ms_entries + sr_index_buffer_count(&store->index_buffer)));
+    }
+    if (atomic_load(&lmdb->has_audit) && mdb_stat(txn, lmdb->audit, &stat) == 0) {
+        in_use += table_bytes(&stat);
+        sr_gauge_set(&store->metrics.audit_bytes, (int64_t)table_bytes(&stat));
     }
     sr_gauge_set(&store->metrics.in_use_bytes, (int64_t)in_use);
     if (mdb_env_info(lmdb->env, &info) == 0 &&

@@ -17,11 +17,12 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/index_check.h"
 #include "storage/mvcc/lmdb_format.h"
 #include "storage/mvcc/pages.h"
 
-#define TABLES_MAX     8
+#define TABLES_MAX     16
 #define MAP_BYTES      ((size_t)1 << 40)
 #define MAP_BYTES_ASAN ((size_t)1 << 34)
 #define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, spare */
@@ -151,6 +152,10 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     if (status == SR_OK) {
         status = empty ? sr_lmdb_format_write(lmdb, txn, options, &dek_id, err)
                        : sr_lmdb_format_check(lmdb, txn, options, &features, &dek_id, err);
+    }
+    if (status == SR_OK && (features & SR_STORE_AUDIT) != 0) {
+        status = sr_audit_table_open(lmdb, txn, 0, err);
+        atomic_store(&lmdb->has_audit, true);
     }
     if (status == SR_OK && (features & SR_STORE_LEASES) != 0) {
         status = sr_lmdb_open_leases(lmdb, txn, 0, err);

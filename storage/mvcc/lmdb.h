@@ -10,6 +10,7 @@
  *   log      revision u64, sub u32,    encrypted name, sealed header and value, cut into pieces of
  *            piece u16                 SR_RECORD_CHUNK_BYTES; new events are only appended
  *   request  see request_ids.h
+ *   audit    see audit_table.h
  *   lease, attached  see leases.h
  *
  * A sealed value is: epoch u32, counter u64, ciphertext, tag. Its key is derived from the DEK and
@@ -60,6 +61,8 @@ struct sr_lmdb {
     MDB_dbi request;
     MDB_dbi lease; /* this and the next only if has_leases */
     MDB_dbi attached;
+    MDB_dbi audit;           /* only if has_audit */
+    atomic_bool has_audit;   /* its table is there, committed */
     atomic_bool has_leases;  /* their tables are there, committed */
     atomic_bool may_shorten; /* no version that cannot read the short form will come back */
     bool is_short;           /* flush thread: this transaction writes that form */

@@ -60,6 +60,7 @@ void sr_memtable_unref(struct sr_memtable *memtable)
     }
     sr_plain_close(&memtable->index->arena);
     sr_plain_close(&memtable->index->values);
+    sr_plain_close(&memtable->index->audit);
     sr_plain_close(&memtable->by_lease.arena);
     munmap(memtable->index->buckets, BUCKET_BYTES);
     sr_free(memtable->index);

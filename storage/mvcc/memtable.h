@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 
 #include "proto/limits.h"
+#include "storage/audit/block.h"
 #include "storage/mvcc/memtable_leases.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/part.h"
@@ -29,6 +30,7 @@ struct sr_state {
     uint64_t configuration_index; /* of the last configuration entry; 0: none yet */
     uint16_t configuration_size;
     uint8_t configuration[SR_CONFIGURATION_BYTES_MAX];
+    struct sr_audit_span audit; /* zeros: there is no entry */
     struct sr_request_clock requests;
     uint64_t leases_granted; /* ever: the number of the last lease; 0: there was none */
 };
@@ -58,6 +60,11 @@ struct sr_memtable {
     struct sr_lease_change *leases_last;
     size_t leases_bytes; /* counted likewise */
     struct sr_memtable_leases by_lease;
+
+    /* Blocks of the audit log, oldest first (audit_table.c). Readers follow the links. */
+    _Atomic(struct sr_audit_row *) audit;
+    struct sr_audit_row *audit_last;
+    size_t audit_bytes; /* counted likewise */
 
     struct sr_state state;           /* set by the freeze */
     struct sr_part *parts[SR_PARTS]; /* likewise: references */

@@ -36,6 +36,7 @@ struct place {
 struct sr_memtable_index {
     struct sr_plain_arena arena;  /* what searches touch: nodes with their names, slots */
     struct sr_plain_arena values; /* separate, so that the nodes are close together */
+    struct sr_plain_arena audit;
     uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
     uint64_t random;
     _Atomic uint64_t *buckets;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/store_internal.h"
 
 _Static_assert(SR_STATE_BYTES ==
@@ -124,6 +125,9 @@ int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state 
     }
     if (status == SR_OK) {
         status = read_leases_granted(decryptor, txn, &ret_state->leases_granted, err);
+    }
+    if (status == SR_OK) {
+        status = sr_audit_span_load(decryptor, txn, &ret_state->audit, err);
     }
     return status == SR_OK ? read_clock(decryptor, txn, &ret_state->requests, err) : status;
 }

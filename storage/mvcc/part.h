@@ -36,6 +36,7 @@ enum sr_part_id {
     SR_PART_BACKUPS,  /* storage/state/backup_record.c */
     SR_PART_USERS,    /* storage/state/users_record.c */
     SR_PART_SESSIONS, /* storage/state/sessions.c */
+    SR_PART_AUDIT,    /* storage/state/audit_record.c */
     SR_PARTS
 };
 

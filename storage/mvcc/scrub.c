@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "storage/keys/siphash.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/event.h"
 #include "storage/mvcc/pages_live.h"
 #include "storage/mvcc/store_internal.h"
@@ -24,7 +25,10 @@ struct slice {
     uint64_t until_bytes;
     uint64_t until_ns;
     uint64_t entries;
-    struct sr_buf events; /* the places of those in the checked pages, SR_LOG_EVENT_BYTES each */
+    bool has_audit; /* the transaction sees its table */
+    struct sr_audit_span audit;
+    uint64_t audit_checked; /* the last entry in the checked pages */
+    struct sr_buf events;   /* the places of those in the checked pages, SR_LOG_EVENT_BYTES each */
 };
 
 /* The key is no secret: the numbers are authenticated. */
@@ -136,6 +140,40 @@ static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *er
     return status;
 }
 
+static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    struct slice *slice = arg;
+    int status = visit_any(slice, key, value, err);
+    if (status == SR_OK && key.size == 8) {
+        slice->audit_checked = sr_get_u64(key.data);
+    }
+    return status;
+}
+
+/* Follow the audit log through the checked pages, which begin at @from. After the last of them it
+ * must be at its head. */
+static int read_blocks(struct slice *slice, struct sr_bytes from, bool is_last, struct sr_err *err)
+{
+    const struct sr_audit_span *span = &slice->audit;
+    struct sr_audit_cursor cursor = {
+        .span = *span, .decryptor = &slice->decryptor, .txn = slice->pages.txn, .has_table = true};
+    struct sr_audit_block block;
+    uint64_t first = from.size == 8 ? sr_get_u64(from.data) : 0;
+    if (slice->audit_checked > span->head.number) {
+        (void)sr_audit_fault(err, span->head.number + 1,
+                             "replayed, or the head was set back: there are blocks behind it");
+        return sr_err_prefix(err, "audit log");
+    }
+    int status =
+        sr_audit_seek(&cursor, first > span->base.number ? first - 1 : span->base.number, err);
+    while (status == SR_OK &&
+           cursor.at.number < (is_last ? span->head.number : slice->audit_checked)) {
+        status = sr_audit_next(&cursor, &block, err);
+    }
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
 /* ---- Tables ---- */
 
 /* The index comes first: there, damage hides a key most easily. Each slice checks `meta` and
@@ -149,6 +187,7 @@ static const struct table {
     {"attached", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"lease", {.compare = sr_page_compare_bytes, .entry = visit_any}},
     {"request", {.compare = sr_page_compare_bytes, .entry = visit_any}},
+    {"audit", {.compare = sr_page_compare_bytes, .entry = visit_block}},
 };
 #define TABLES (sizeof(tables) / sizeof(tables[0]))
 
@@ -165,6 +204,7 @@ static int follow_state(struct slice *slice, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
+    slice->audit = state.audit;
     uint64_t now = hash_of(compaction.target, compaction.cursor_rev, compaction.cursor_sub);
     if (scrub->table == 0 && scrub->key_size == 0) {
         *scrub =
@@ -191,6 +231,9 @@ static int walk_table(struct slice *slice, const struct sr_scrub *from, struct s
         return walked;
     }
     int status = slice->events.size > 0 ? read_events(slice, &last, err) : SR_OK;
+    if (visitor.entry == visit_block && slice->has_audit) {
+        status = read_blocks(slice, visitor.from, walked == SR_OK, err);
+    }
     slice->after.done_bytes += file->read_bytes - before_bytes;
     /* The log may grow faster than it is checked: do not run after its end. */
     if (walked == SR_OK || last > slice->after.revision) {
@@ -219,7 +262,8 @@ int sr_scrub_slice(struct sr_store *store, struct sr_scrub *scrub, uint64_t byte
     if (scrub->table >= TABLES) {
         *scrub = (struct sr_scrub){0};
     }
-    struct slice slice = {.lmdb = &store->lmdb, .after = *scrub};
+    struct slice slice = {
+        .lmdb = &store->lmdb, .after = *scrub, .has_audit = atomic_load(&store->lmdb.has_audit)};
     uint64_t began_ns = sr_clock_monotonic_ns();
     int status = sr_live_pages_begin(&slice.pages, slice.lmdb, tables[scrub->table].name, err);
 

@@ -62,7 +62,8 @@ static bool at_bound(const struct sr_store *store)
     const struct sr_memtable *active = store->active;
 
     return entries_of(active) >= store->options.memtable_entries_max ||
-           bytes_of(active) + active->remembered_bytes + active->leases_bytes >=
+           bytes_of(active) + active->remembered_bytes + active->leases_bytes +
+                   active->audit_bytes >=
                store->options.memtable_bytes_max;
 }
 

@@ -196,6 +196,10 @@ struct sr_store_metrics {
     struct sr_counter scrub_bytes;
     struct sr_gauge scrub_percent;     /* of the pass that runs; 100: none does */
     struct sr_gauge scrub_completed_s; /* when the last one ended, since 1970; 0: never */
+    struct sr_gauge audit_bytes;       /* of the audit log in LMDB */
+    struct sr_gauge audit_entries;     /* this and the next two: sr_audit_report */
+    struct sr_gauge audit_enabled;
+    struct sr_gauge audit_lacking;
     struct sr_gauge open_views;
     struct sr_gauge memtable_entries; /* active and frozen */
     struct sr_gauge memtable_bytes;

@@ -170,6 +170,7 @@ struct sr_view {
     uintptr_t whole_page; /* of idx, that txn has checked last: its address, in pages */
     struct sr_read_ahead idx_ahead;
     bool has_leases; /* txn sees their tables */
+    bool has_audit;  /* likewise */
     int broken;      /* not SR_OK: opening failed, err says why, and reads return this */
     struct sr_decryptor decryptor;
     struct sr_buf scratch;

@@ -80,6 +80,7 @@ static int renew(struct sr_view *view, struct sr_err *err)
 {
     /* A transaction that begins before their tables are there cannot use them. */
     view->has_leases = atomic_load(&view->store->lmdb.has_leases);
+    view->has_audit = atomic_load(&view->store->lmdb.has_audit);
     view->whole_page = 0;
     int status = mdb_txn_renew(view->txn);
 

@@ -5,7 +5,7 @@
  * and the requests that were answered in that span. Apply it to a state at or after the first
  * revision, and you get the state at the last one (storage/backup/staging.h).
  *
- *   header ──► leases ──► (mark ──► versions up to it)* ──► remembered requests ──► trailer
+ *   header ──► leases ──► audit ──► (mark ──► versions up to it)* ──► requests ──► trailer
  *
  * A snapshot (storage/snapshot/snapshot.h) may leave out what compaction would remove. This stream
  * may not: if a deletion were missing, the deleted key would come back. So the reader refuses to
@@ -14,6 +14,7 @@
 #ifndef SR_STORAGE_SNAPSHOT_CHANGES_H
 #define SR_STORAGE_SNAPSHOT_CHANGES_H
 
+#include "storage/audit/block.h"
 #include "storage/snapshot/snapshot.h"
 
 /* The store had reached @revision, and no later one, at @time_ms. A restore to a point in time
@@ -33,16 +34,18 @@ struct sr_changes_info {
     int64_t compact_revision; /* at that flush, but at most @until */
     bool at_point;            /* @until is the last revision of that flush, and the hash is known */
     uint8_t state_hash[32];   /* zeros unless @at_point */
+    struct sr_audit_span audit; /* the entries that the stream has; zeros: there is no audit log */
 };
 
-/* Begin to read what @store has flushed after @since and up to @until_max (0: no bound). @marks and
- * @time_ms are as in struct sr_archive_options; @marks is copied.
+/* Begin to read what @store has flushed after @since and up to @until_max (0: no bound).
+ * @audit_since, @marks and @time_ms are as in struct sr_archive_options; @marks is copied.
  * SR_NOT_FOUND, with a text: nothing has changed. SR_REFUSED: compaction has removed some of it.
  * SR_INVALID: @since is in the future. SR_LIMIT: there are too many readers or views. Any other
  * status: the store failed. */
 int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_max,
-                           const struct sr_archive_mark *marks, size_t mark_count, uint64_t time_ms,
-                           struct sr_changes_reader **ret, struct sr_err *err);
+                           uint64_t audit_since, const struct sr_archive_mark *marks,
+                           size_t mark_count, uint64_t time_ms, struct sr_changes_reader **ret,
+                           struct sr_err *err);
 void sr_changes_reader_info(const struct sr_changes_reader *reader, struct sr_changes_info *ret);
 /* Name @cluster_id in the header instead of the store's own cluster. Call it before the first
  * chunk. */

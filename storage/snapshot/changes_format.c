@@ -7,7 +7,7 @@
 
 #define MAGIC       "SRCHANGE"
 #define MAGIC_BYTES 8
-#define FLAGS_KNOWN (SR_CHANGES_FLAG_SINCE | SR_CHANGES_FLAG_LEASES)
+#define FLAGS_KNOWN (SR_CHANGES_FLAG_SINCE | SR_CHANGES_FLAG_LEASES | SR_CHANGES_FLAG_AUDIT)
 
 void sr_changes_header_pack(const struct sr_changes_header *header, struct sr_buf *out)
 {
@@ -18,7 +18,8 @@ void sr_changes_header_pack(const struct sr_changes_header *header, struct sr_bu
     sr_buf_append_u32(out, SR_CHANGES_FORMAT);
     sr_buf_append_u32(out, 0);
     sr_buf_append_u32(out, (header->has_since ? SR_CHANGES_FLAG_SINCE : 0) |
-                               (header->has_leases ? SR_CHANGES_FLAG_LEASES : 0));
+                               (header->has_leases ? SR_CHANGES_FLAG_LEASES : 0) |
+                               (header->has_audit ? SR_CHANGES_FLAG_AUDIT : 0));
     sr_buf_append_u64(out, header->cluster_id);
     sr_buf_append_u64(out, (uint64_t)info->since);
     sr_buf_append_u64(out, (uint64_t)info->until);
@@ -27,6 +28,12 @@ void sr_changes_header_pack(const struct sr_changes_header *header, struct sr_bu
     sr_buf_append_u64(out, (uint64_t)info->compact_revision);
     sr_buf_append_u8(out, info->at_point);
     sr_buf_append(out, info->state_hash, sizeof(info->state_hash));
+    if (header->has_audit) {
+        sr_audit_span_pack(&info->audit, out);
+        sr_audit_span_pack(&header->audit_log, out);
+        sr_buf_append_u32(out, (uint32_t)header->audit_record.size);
+        sr_buf_append(out, header->audit_record.data, header->audit_record.size);
+    }
 }
 
 /* Magic, format and flags. */
@@ -48,6 +55,7 @@ static int check_start(struct sr_reader *reader, struct sr_changes_header *ret, 
                           (unsigned)incompatible);
     }
     ret->has_since = (incompatible & SR_CHANGES_FLAG_SINCE) != 0;
+    ret->has_audit = (incompatible & SR_CHANGES_FLAG_AUDIT) != 0;
     ret->has_leases = (incompatible & SR_CHANGES_FLAG_LEASES) != 0;
     return SR_OK;
 }
@@ -73,9 +81,15 @@ int sr_changes_header_unpack(struct sr_bytes chunk, struct sr_changes_header *re
     at_point = sr_read_u8(&reader);
     info->at_point = at_point == 1;
     sr_read_copy(&reader, info->state_hash, sizeof(info->state_hash));
+    if (header.has_audit) {
+        sr_audit_span_read(&reader, &info->audit);
+        sr_audit_span_read(&reader, &header.audit_log);
+        header.audit_record = sr_read_bytes(&reader, sr_read_u32(&reader));
+    }
     if (reader.failed || sr_reader_left(&reader) > 0 || at_point > 1 || info->since < 0 ||
-        info->since >= info->until || info->until == INT64_MAX || info->index == 0 ||
-        info->compact_revision < -1 || info->compact_revision > info->until) {
+        info->since > info->until || (info->since == info->until && !header.has_audit) ||
+        info->until == INT64_MAX || info->index == 0 || info->compact_revision < -1 ||
+        info->compact_revision > info->until) {
         return sr_err_set(err, SR_CORRUPT, "impossible header of changes");
     }
     *ret = header;

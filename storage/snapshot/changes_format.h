@@ -6,9 +6,12 @@
  *
  *   'C' header   magic 8, format u32, compatible u32, incompatible u32, cluster u64;
  *                since u64, until u64, index u64, term u64, compact revision u64,
- *                at point u8, state hash 32
+ *                at point u8, state hash 32;
+ *                with incompatible flag 64: the span of the audit entries here, the span of the
+ *                whole log, size u32 and audit record. Then until may be since
  *   'L' leases   those granted at since or later, that there still are (leases.h); only with
  *                incompatible flag 2
+ *   'A' audit    the blocks of those entries
  *   'M' mark     revision u64, time u64: the store had the versions that follow, up to this
  *                revision, at this time
  *   'V' versions all of them, of every revision after since and up to until
@@ -30,6 +33,8 @@
 #define SR_CHANGES_FLAG_SINCE 1u
 /* Another, of feature level 5. */
 #define SR_CHANGES_FLAG_LEASES 2u
+/* Another, of feature level 7. */
+#define SR_CHANGES_FLAG_AUDIT 64u
 
 enum sr_changes_kind { SR_CHANGES_HEADER = 'C', SR_CHANGES_MARK = 'M' };
 
@@ -37,6 +42,9 @@ struct sr_changes_header {
     uint64_t cluster_id;
     bool has_since; /* requests that were answered at since are included */
     bool has_leases;
+    bool has_audit;
+    struct sr_audit_span audit_log; /* all of it */
+    struct sr_bytes audit_record;   /* not owned */
     struct sr_changes_info info;
 };
 void sr_changes_header_pack(const struct sr_changes_header *header, struct sr_buf *out);

@@ -7,6 +7,7 @@
  *                ▲──────── more marks ◄─────┘
  */
 #include "base/secret.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/event.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/changes_format.h"
@@ -108,6 +109,11 @@ static int fill_slice(struct sr_changes_reader *reader, struct sr_snapshot_posit
             sr_err_set(err, SR_REFUSED,
                        "compaction has waited for this for too long, or the disk is full: begin "
                        "anew");
+    } else if (reader->step == STEP_AUDIT) {
+        sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
+        status =
+            sr_audit_read(view, &reader->info.audit, &reader->audit_after, &reader->chunk, err);
+        status = status == SR_OK ? SR_NOT_FOUND : status;
     } else if (reader->step == STEP_REQUESTS) {
         uint64_t first = after->request;
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_REQUESTS);
@@ -124,10 +130,14 @@ static int fill_slice(struct sr_changes_reader *reader, struct sr_snapshot_posit
 
 static void fill_header(struct sr_changes_reader *reader)
 {
-    struct sr_changes_header header = {.cluster_id = reader->cluster_id,
-                                       .has_since = reader->has_since,
-                                       .has_leases = reader->leases.size > 0,
-                                       .info = reader->info};
+    struct sr_changes_header header = {
+        .cluster_id = reader->cluster_id,
+        .has_since = reader->has_since,
+        .has_leases = reader->leases.size > 0,
+        .has_audit = reader->audit_log.head.number > 0,
+        .audit_log = reader->audit_log,
+        .audit_record = {reader->audit_record.data, reader->audit_record.size},
+        .info = reader->info};
 
     sr_changes_header_pack(&header, &reader->chunk);
 }
@@ -150,6 +160,7 @@ static int fill_step(struct sr_changes_reader *reader, struct sr_snapshot_positi
     case STEP_MARK:
         sr_changes_mark_pack(&reader->marks[reader->mark], &reader->chunk);
         return SR_OK;
+    case STEP_AUDIT:
     case STEP_VERSIONS:
     case STEP_REQUESTS:
         while (status == SR_OK) {
@@ -168,8 +179,8 @@ static void turn(struct sr_changes_reader *reader, const struct sr_snapshot_posi
     switch (reader->step) {
     case STEP_HEADER:
     case STEP_LEASES:
-        reader->step =
-            reader->lease * sizeof(struct sr_lease) < reader->leases.size ? STEP_LEASES : STEP_MARK;
+        reader->step = reader->lease * sizeof(struct sr_lease) < reader->leases.size ? STEP_LEASES
+                                                                                     : STEP_AUDIT;
         break;
     case STEP_MARK:
         reader->step = STEP_VERSIONS;
@@ -187,6 +198,9 @@ static void turn(struct sr_changes_reader *reader, const struct sr_snapshot_posi
         break;
     default:
         break;
+    }
+    if (reader->step == STEP_AUDIT && reader->audit_after == reader->info.audit.head.number) {
+        reader->step = reader->info.until > reader->info.since ? STEP_MARK : STEP_REQUESTS;
     }
     if (reader->step == STEP_REQUESTS && position->request == reader->request_end) {
         reader->step = STEP_TRAILER;

@@ -12,6 +12,7 @@
 enum step {
     STEP_HEADER,
     STEP_LEASES,
+    STEP_AUDIT,
     STEP_MARK,
     STEP_VERSIONS,
     STEP_REQUESTS,
@@ -29,6 +30,9 @@ struct sr_changes_reader {
     size_t mark_count;
     size_t mark; /* the one that is worked on */
     uint64_t request_end;
+    struct sr_audit_span audit_log;
+    struct sr_buf audit_record;
+    uint64_t audit_after; /* the last entry that was read */
     enum step step;
     bool has_since;       /* see struct sr_changes_header */
     struct sr_buf leases; /* struct sr_lease of each; all are read at the beginning */

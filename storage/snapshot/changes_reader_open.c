@@ -8,11 +8,13 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/changes_reader_impl.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/requests.h"
 #include "storage/state/cluster_record.h"
+#include "storage/state/parts.h"
 
 /* A compaction only removes versions that are older than its target revision and not newer than the
  * last event that it has looked at. */
@@ -21,6 +23,24 @@ static bool is_complete_after(const struct sr_compaction *compaction, int64_t si
     int64_t looked_at = compaction->cursor_rev - (compaction->cursor_sub == 0);
 
     return compaction->target - 1 <= since || looked_at <= since;
+}
+
+/* What is pruned cannot be had. A restore then says that entries are missing. */
+static int take_audit(struct sr_changes_reader *reader, struct sr_view *view, struct sr_err *err)
+{
+    const struct sr_audit_span *log = &reader->audit_log;
+    int status = sr_audit_span_load(&view->decryptor, view->txn, &reader->audit_log, err);
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, log);
+
+    if (status == SR_OK && reader->audit_after > log->base.number) {
+        status = sr_audit_seek(&cursor, reader->audit_after, err);
+    }
+    reader->info.audit = (struct sr_audit_span){cursor.at, log->head};
+    reader->audit_after = cursor.at.number;
+    sr_audit_cursor_close(&cursor);
+    return status == SR_OK ? sr_part_read(&sr_part_rows[SR_PART_AUDIT], &view->decryptor, view->txn,
+                                          &reader->audit_record, NULL, err)
+                           : status;
 }
 
 static int take_point(struct sr_changes_reader *reader, struct sr_view *view, int64_t until_max,
@@ -37,6 +57,9 @@ static int take_point(struct sr_changes_reader *reader, struct sr_view *view, in
     if (status == SR_OK) {
         status = sr_state_unpack(packed, &state, &compaction, &indexed, err);
     }
+    if (status == SR_OK) {
+        status = take_audit(reader, view, err);
+    }
     if (status != SR_OK) {
         return status;
     }
@@ -44,7 +67,8 @@ static int take_point(struct sr_changes_reader *reader, struct sr_view *view, in
         return sr_err_set(err, SR_INVALID, "revision %lld is not there yet: the last one is %lld",
                           (long long)info->since, (long long)state.revision);
     }
-    if (info->since >= state.revision || state.applied_index == 0) {
+    if ((info->since >= state.revision && reader->audit_after == info->audit.head.number) ||
+        state.applied_index == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "nothing changed since");
     }
     if (!is_complete_after(&compaction, info->since)) {
@@ -100,8 +124,9 @@ static bool acts_at(struct sr_store *store, unsigned level)
 }
 
 int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_max,
-                           const struct sr_archive_mark *marks, size_t mark_count, uint64_t time_ms,
-                           struct sr_changes_reader **ret, struct sr_err *err)
+                           uint64_t audit_since, const struct sr_archive_mark *marks,
+                           size_t mark_count, uint64_t time_ms, struct sr_changes_reader **ret,
+                           struct sr_err *err)
 {
     struct sr_changes_reader *reader = sr_zalloc(sizeof(*reader));
     struct sr_changes_info *info = &reader->info;
@@ -109,6 +134,7 @@ int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_
     int status;
 
     reader->store = store;
+    reader->audit_after = audit_since;
     reader->cluster_id = store->options.cluster_id;
     info->since = since > 0 ? since : 0;
     status = sr_pin_begin(store, &reader->pin, err);
@@ -149,6 +175,7 @@ void sr_changes_reader_close(struct sr_changes_reader *reader)
     }
     sr_buf_wipe(&reader->chunk);
     sr_buf_close(&reader->leases);
+    sr_buf_wipe(&reader->audit_record);
     sr_free(reader->marks);
     sr_free(reader);
 }

@@ -23,6 +23,7 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
 {
     uint32_t flags = header->state.requests.runs ? SR_SNAPSHOT_FLAG_CLOCK : 0;
     flags |= header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
+    flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
     for (size_t id = 0; id < SR_PARTS; id++) {
         flags |= header->parts[id].packed.size > 0 ? sr_part_rows[id].snapshot_flag : 0;
     }
@@ -31,7 +32,7 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
 
 static uint32_t known_flags(void)
 {
-    uint32_t flags = SR_SNAPSHOT_FLAG_CLOCK | SR_SNAPSHOT_FLAG_LEASES;
+    uint32_t flags = SR_SNAPSHOT_FLAG_CLOCK | SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT;
     for (size_t id = 0; id < SR_PARTS; id++) {
         sr_check((flags & sr_part_rows[id].snapshot_flag) == 0);
         flags |= sr_part_rows[id].snapshot_flag;
@@ -96,6 +97,9 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
     if (state->leases_granted > 0) {
         sr_buf_append_u64(out, state->leases_granted);
         sr_buf_append_u64(out, header->lease_count);
+    }
+    if (state->audit.head.number > 0) {
+        sr_audit_span_pack(&state->audit, out);
     }
 }
 
@@ -172,6 +176,9 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
         state->leases_granted = sr_read_u64(&reader);
         header.lease_count = sr_read_u64(&reader);
         reader.failed |= state->leases_granted == 0;
+    }
+    if ((features & SR_SNAPSHOT_FLAG_AUDIT) != 0) {
+        sr_audit_span_read(&reader, &state->audit);
     }
     if (status != SR_OK || reader.failed || sr_reader_left(&reader) > 0 || !is_possible(&header)) {
         return sr_err_set(err, SR_CORRUPT, "impossible header");

@@ -11,6 +11,7 @@
  * see whether a newer one has replaced it.
  */
 #include "base/secret.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/event.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"
@@ -32,6 +33,27 @@ static int fill_requests(struct sr_snapshot_reader *reader, struct sr_view *view
                                       err);
     after->requests += after->request - first;
     return status;
+}
+
+/* The last entry of the audit log before @position, which is behind all requests. */
+static uint64_t audit_before(const struct sr_snapshot_reader *reader,
+                             const struct sr_snapshot_position *position)
+{
+    return reader->state.audit.base.number + position->request - reader->request_first -
+           reader->request_count;
+}
+
+/* SR_NOT_FOUND: the chunk is complete. */
+static int fill_audit(struct sr_snapshot_reader *reader, struct sr_view *view,
+                      struct sr_snapshot_position *after, struct sr_err *err)
+{
+    uint64_t before = audit_before(reader, after);
+    uint64_t last = before;
+
+    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
+    int status = sr_audit_read(view, &reader->state.audit, &last, &reader->chunk, err);
+    after->request += last - before;
+    return status == SR_OK ? SR_NOT_FOUND : status;
 }
 
 /* Whether a compaction up to the point would remove @version. */
@@ -156,6 +178,8 @@ static int fill_slice(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
     if (after->requests < reader->request_count) {
         status = fill_requests(reader, view, after, err);
         status = status == SR_OK ? SR_NOT_FOUND : status;
+    } else if (audit_before(reader, after) < reader->state.audit.head.number) {
+        status = fill_audit(reader, view, after, err);
     } else {
         if (reader->chunk.size == 0) {
             sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_VERSIONS);

@@ -163,9 +163,12 @@ int sr_snapshot_reader_seek(struct sr_snapshot_reader *reader,
     }
     /* Check the position, because it comes from another node. A request that does not exist would
      * later look like damage to this store. */
+    const struct sr_audit_span *audit = &reader->state.audit;
+    uint64_t audit_max =
+        position->requests < reader->request_count ? 0 : audit->head.number - audit->base.number;
     if (memcmp(position->id, reader->info.id, SR_SNAPSHOT_ID_BYTES) != 0 ||
         position->requests > reader->request_count ||
-        position->request != reader->request_first + position->requests) {
+        position->request - reader->request_first - position->requests > audit_max) {
         return sr_err_set(err, SR_NOT_FOUND, "the position is in another image");
     }
     reader->position = *position;

@@ -13,6 +13,7 @@
  * takes it for a complete one.
  */
 #include "base/alloc.h"
+#include "storage/mvcc/audit_table.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
 
@@ -61,6 +62,8 @@ static int put_header(struct sr_snapshot_writer *writer, struct sr_bytes data, s
         writer->store->apply.requests = writer->point.state.requests;
         sr_requests_begin(writer->store);
     }
+    writer->store->apply.audit.base = writer->point.state.audit.base;
+    writer->store->apply.audit.head = writer->point.state.audit.base;
     writer->position.request = writer->point.request_first;
     return status;
 }
@@ -98,6 +101,28 @@ static int put_requests(struct sr_snapshot_writer *writer, struct sr_reader *rea
         position->requests++;
     }
     return status;
+}
+
+int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_reader *reader,
+                                 struct sr_err *err)
+{
+    struct sr_audit_link head = writer->store->apply.audit.head;
+    struct sr_audit_block block;
+
+    while (sr_reader_left(reader) > 0) {
+        if (!sr_audit_block_read(reader, &block)) {
+            return sr_err_set(err, SR_CORRUPT, "a block of the audit log is cut");
+        }
+        if (block.end.number <= head.number) {
+            continue;
+        }
+        if (sr_audit_follow(&head, &block, err) != SR_OK) {
+            return sr_err_prefix(err, "audit log");
+        }
+        sr_audit_append(writer->store, &block);
+        writer->position.request += block.end.number - block.first + 1;
+    }
+    return SR_OK;
 }
 
 bool sr_snapshot_writer_is_changed_twice(const struct sr_snapshot_writer *writer,
@@ -160,6 +185,10 @@ static int put_trailer(struct sr_snapshot_writer *writer, struct sr_bytes data, 
     if (status == SR_OK && sr_lease_count(writer->store) != writer->point.lease_count) {
         status = sr_err_set(err, SR_CORRUPT, "leases are missing");
     }
+    if (status == SR_OK &&
+        !sr_audit_link_equal(&writer->store->apply.audit.head, &writer->point.state.audit.head)) {
+        status = sr_err_set(err, SR_CORRUPT, "the audit log does not end at its head");
+    }
     writer->position.revision = SR_SNAPSHOT_END;
     return status;
 }
@@ -180,6 +209,8 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
         return put_leases(writer, &reader, err);
     case SR_SNAPSHOT_REQUESTS:
         return put_requests(writer, &reader, err);
+    case SR_SNAPSHOT_AUDIT:
+        return sr_snapshot_writer_put_audit(writer, &reader, err);
     case SR_SNAPSHOT_VERSIONS:
         return put_versions(writer, &reader, err);
     case SR_SNAPSHOT_TRAILER:

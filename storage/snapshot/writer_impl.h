@@ -28,6 +28,10 @@ int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, struct sr_err *
 /* Flush what was put, if a flush is due or @force is set. If an earlier flush ran out of space, it
  * is finished first; nothing has been put since. Never call this in the middle of a revision. */
 int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, struct sr_err *err);
+/* Append the blocks in @reader to the audit log, but for those that it has. SR_CORRUPT. */
+int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_reader *reader,
+                                 struct sr_err *err);
+
 /* Whether the revision of @version has already changed the same name. The store treats that as a
  * bug, so damaged input must be refused first. A revision is always within one memtable. */
 bool sr_snapshot_writer_is_changed_twice(const struct sr_snapshot_writer *writer,

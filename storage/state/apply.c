@@ -58,6 +58,8 @@ void sr_applying_free(struct sr_applying *applying)
     sr_arena_close(&applying->arena);
     sr_statehash_free(applying->hash);
     sr_access_free(applying->access);
+    sr_audit_description_close(&applying->audit.description);
+    sr_buf_wipe(&applying->audit.draft.bytes);
     sr_free(applying->outcomes);
     sr_free(applying);
 }
@@ -94,7 +96,13 @@ static int apply_command(struct sr_store *store, struct sr_bytes packed, uint64_
     bool wanted = sink != NULL && sink->wanted(sink->arg, command->origin);
     struct sr_outcome outcome = {
         .origin = command->origin, .sequence = command->sequence, .term = term};
-    int status = sr_execute_once(store, command, wanted, &outcome, err);
+    int status = sr_audit_before(store, command, err);
+    if (status == SR_OK) {
+        status = sr_execute_once(store, command, wanted, &outcome, err);
+    }
+    if (status == SR_OK) {
+        status = sr_audit_after(store, command, outcome.error, err);
+    }
     if (status == SR_OK && wanted) {
         keep_outcome(applying, &outcome);
     } else {
@@ -142,7 +150,7 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
         }
         status = apply_command(store, packed, batch.term, sink, err);
     }
-    return status;
+    return status == SR_OK ? sr_audit_end_block(store, err) : status;
 }
 
 /* An entry that stops halfway leaves a state that no other node has. So every error fails the store

@@ -253,6 +253,7 @@ static void advance_chain(struct sr_backup_draft *draft, const Strongroom__Offsi
     chain->last_sequence = draft->claim.sequence;
     chain->last_manifest_sha256 = done->manifest_sha256;
     chain->until_revision = done->until_revision;
+    chain->audit_until = done->audit_until;
     chain->ended_ms = done->ended_ms;
     chain->newest_change_ms = done->newest_change_ms;
     chain->completed++;

@@ -172,3 +172,13 @@ bool sr_backup_watch_look(struct sr_backup_watch *watch, const Strongroom__Offsi
     }
     return now_ns - watch->since_ns >= ttl_ns;
 }
+
+uint64_t sr_backup_audit_since(const Strongroom__OffsiteRecord *record, const char *target,
+                               int64_t since)
+{
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, target, SR_ARCHIVE_CHANGES);
+    if (chain == NULL || chain->last_sequence == 0 || chain->until_revision != since) {
+        chain = sr_backup_chain(record, target, SR_ARCHIVE_FULL);
+    }
+    return chain == NULL ? 0 : chain->audit_until;
+}

@@ -92,4 +92,9 @@ struct sr_backup_watch {
 bool sr_backup_watch_look(struct sr_backup_watch *watch, const Strongroom__OffsiteClaim *claim,
                           uint64_t now_ns, uint64_t ttl_ns);
 
+/* The entry of the audit log after which an incremental backup to @target begins, if it begins
+ * after revision @since. */
+uint64_t sr_backup_audit_since(const Strongroom__OffsiteRecord *record, const char *target,
+                               int64_t since);
+
 #endif

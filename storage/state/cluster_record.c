@@ -13,6 +13,7 @@
 #include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/mvcc/leases.h"
+#include "storage/state/audit.h"
 #include "storage/state/cluster_change.h"
 
 /* ---- One record ---- */
@@ -199,6 +200,7 @@ enum sr_api_error sr_cluster_refuses(const struct sr_store *store,
     unsigned alarms = part == NULL ? 0 : part->facts[SR_CLUSTER_ALARMS];
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_OFFSITE ||
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH) {
         return SR_API_NONE;
     }
@@ -218,6 +220,9 @@ unsigned sr_store_cluster_level(struct sr_store *store)
         level = needs_trust(record) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
     }
     strongroom__cluster_record__free_unpacked(record, NULL);
+    if (sr_store_audit_epoch(store) > 0) {
+        return SR_FEATURE_LEVEL_AUDIT;
+    }
     return sr_leases_granted(store) > 0 ? SR_FEATURE_LEVEL_LEASES : level;
 }
 

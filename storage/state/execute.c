@@ -66,6 +66,7 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
 {
     struct sr_change change = sr_change_begin(store, store->applying->hash);
     int status = SR_OK;
+    change.touched = store->applying->audit.is_on ? &store->applying->audit.description.keys : NULL;
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
         status = apply_put(&change, command->put, reply, &outcome->error, err);
@@ -99,6 +100,9 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         status =
             sr_lease_apply(&change, command->lease, outcome->term, reply, &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_AUDIT:
+        status = sr_audit_change(store, command->audit, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
         status = sr_users_apply(store, store->applying->hash, command->auth, command->wall_ms,
@@ -158,6 +162,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
             status = sr_requests_find(store, &name, outcome, err);
         }
         if (status != SR_NOT_FOUND) {
+            store->applying->audit.is_silent = true;
             return status;
         }
     }

@@ -52,6 +52,12 @@ static int load(struct sr_store *store, struct sr_err *err)
     if (status == SR_OK) {
         status = sr_parts_load(store, txn, err);
     }
+    bool has_audit = atomic_load(&store->lmdb.has_audit);
+    if (status == SR_OK && store->durable.applied_index > 0 &&
+        (has_audit != (store->durable.audit.head.number > 0) ||
+         has_audit != (store->parts[SR_PART_AUDIT] != NULL))) {
+        status = sr_err_set(err, SR_CORRUPT, "audit log: its table, head or policy was deleted");
+    }
     if (status == SR_OK) {
         status = sr_index_buffer_load(store, txn, err);
     }

@@ -5,6 +5,7 @@
  */
 #include "storage/state/parts.h"
 
+#include "storage/state/audit_apply.h"
 #include "storage/state/backup_record.h"
 #include "storage/state/cluster_record.h"
 #include "storage/state/users_record.h"
@@ -31,4 +32,8 @@ const struct sr_part_row sr_part_rows[SR_PARTS] = {
                           .stays = true,
                           .event = 8,
                           .check = sr_sessions_part_check},
+    [SR_PART_AUDIT] = {.name = "audit-record",
+                       .snapshot_flag = 32,
+                       .event = 9,
+                       .check = sr_audit_part_check},
 };

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "storage/audit/keys.h"
 #include "storage/state/response.h"
 
 /* A delete collects this many keys before it writes their tombstones. It must not write while its
@@ -200,6 +201,9 @@ void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys
     for (size_t i = 0; i < count; i++) {
         sr_check(i == 0 || sr_bytes_compare(keys[i - 1], keys[i]) < 0);
         add_tombstone(change, keys[i], lease);
+        if (change->touched != NULL) {
+            sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys[i], (struct sr_bytes){0});
+        }
     }
 }
 

@@ -33,8 +33,9 @@ struct sr_change {
     struct sr_store *store; /* NULL: only reads */
     struct sr_statehash *hash;
     struct sr_view *view;
-    int64_t base_revision; /* before it */
-    int64_t read_revision; /* of a Range without one */
+    struct sr_buf *touched; /* for the audit: keys that the request does not tell; or NULL */
+    int64_t base_revision;  /* before it */
+    int64_t read_revision;  /* of a Range without one */
     int64_t compact_revision;
     uint32_t events; /* puts and deletes so far */
 };

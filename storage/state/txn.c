@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/validate.h"
+#include "storage/audit/keys.h"
 #include "storage/mvcc/leases.h"
 #include "storage/state/response.h"
 #include "storage/state/txn_path.h"
@@ -245,6 +246,10 @@ int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *req
     if (status == SR_OK && error == SR_API_NONE) {
         run.path.offset = 0;
         status = execute(&run, request, err);
+    }
+    if (status == SR_OK && error == SR_API_NONE && change->touched != NULL) {
+        struct sr_reader path = sr_reader_of(run.path.taken.data, run.path.taken.size);
+        sr_audit_keys_of_txn(change->touched, request, &path);
     }
     if (status == SR_OK) {
         *ret_error = error;

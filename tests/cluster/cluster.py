@@ -122,6 +122,7 @@ class Node:
         self.process = None
         self.image = None  # these two: sections of the configuration
         self.offsite = None
+        self.audit = None
         self.places = None  # peer.places
         self.administrators = None  # cluster.administrators
         cluster.pki.node(name, self.address)
@@ -151,6 +152,7 @@ class Node:
             "storage": {"disk_reserve_bytes": 1 << 20, **self.cluster.storage},
             **({"image": self.image} if self.image else {}),
             **({"offsite": self.offsite} if self.offsite else {}),
+            **({"audit": self.audit} if self.audit else {}),
             **({"login": self.cluster.login} if self.cluster.login else {}),
             "log": {"level": "info"},
         }

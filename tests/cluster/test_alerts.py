@@ -39,6 +39,8 @@ CASES = {
     "MemberNotScraped": (6, "up", "0", "1", {"member_up": "1"}),
     "MemberBehind": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
     "LeaderChanges": (10, "leader_changes_total", "0+2", "0 5", {}),
+    "AuditLacking": (7, "audit_policy_lacking", "1", "1 0", {}),
+    "AuditSwitchedOff": (5, "audit_enabled", "1 0", "0", {}),
     "ReplicasDiffer": (3, "replica_unclear_total", "0 1", "1", {}),
     "FailedLogins": (3, "logins_failed_total", "0 30", "0+1", {}),
     "SnapshotOverdue": (7, 'offsite_age_seconds,kind="snapshot"', "37000", "18000", {}),

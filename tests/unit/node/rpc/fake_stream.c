@@ -72,6 +72,12 @@ const char *sr_stream_peer_name(const struct sr_stream *self)
     return "fuzzer";
 }
 
+struct sr_bytes sr_stream_peer_serial(const struct sr_stream *self)
+{
+    (void)self;
+    return sr_bytes_of("1");
+}
+
 const char *sr_stream_peer_address(const struct sr_stream *self)
 {
     (void)self;

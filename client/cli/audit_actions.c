@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The actions of `strongroom audit`.
+ */
+#include "client/cli/audit_actions.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/cli/commands.h"
+#include "client/cli/output.h"
+#include "storage/backup/rfc3339.h"
+
+/* ---- Results ---- */
+
+int audit_fail(const struct audit *audit)
+{
+    const char *advice = NULL;
+    switch (audit->err.status) {
+    case SR_CORRUPT:
+        advice = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
+        break;
+    case SR_NOT_FOUND:
+        advice = "set audit.enabled in the configuration; all members need feature level 7";
+        break;
+    case SR_AGAIN:
+        advice = "run it again";
+        break;
+    case SR_REFUSED:
+        advice = audit->remote.advice != NULL ? audit->remote.advice
+                                              : "look at `strongroom status`, and try again";
+        break;
+    default:
+        advice = "check the path, its permissions, and the room on its disk";
+    }
+    return output_failure(audit->command, EXIT_FAILED, advice, "%s", audit->err.text);
+}
+
+/* Print for people what @copy has, and return the same for programs. */
+static json_t *tell_copy(const struct sr_audit_copy *copy)
+{
+    const struct sr_audit_proof *proof = &copy->proof;
+    uint64_t first = proof->mark.base.number + 1;
+    char head[SR_AUDIT_LINK_CHARS];
+    char signer[SR_FINGERPRINT_CHARS + 1];
+    char time[SR_RFC3339_CHARS];
+    sr_fingerprint(proof->signer, signer);
+    output_result(
+        NULL,
+        "%s: entries %" PRIu64 " to %" PRIu64 ", as of %s\n  head       %s\n  signed by  %s\n",
+        copy->name, first, proof->head.number, sr_rfc3339_text(proof->said->time_ms, time),
+        sr_audit_link_text(&proof->head, head), signer);
+    if (copy->confirmed > 0) {
+        output_result(NULL, "  anchored   up to entry %" PRIu64 "\n", copy->confirmed);
+    }
+    return json_pack("{so? sI sI ss ss ss sI}", "source", json_string(copy->name), "first",
+                     (json_int_t)first, "last", (json_int_t)proof->head.number, "time", time,
+                     "head", head, "signed_by", signer, "anchored_until",
+                     (json_int_t)copy->confirmed);
+}
+
+static void tell_policy(const char *title, const json_t *policy)
+{
+    const json_t *list = json_object_get(policy, "reads");
+    size_t size = json_dumpb(list, NULL, 0, 0);
+    char *reads = sr_zalloc(size + 1);
+    (void)json_dumpb(list, reads, size, 0);
+    if (json_is_true(json_object_get(policy, "enabled"))) {
+        output_result(NULL, "%s: on, kept for %g days, with reads of %s\n", title,
+                      json_number_value(json_object_get(policy, "retention_ms")) / 86400000, reads);
+    } else {
+        output_result(NULL, "%s: off\n", title);
+    }
+    sr_free(reads);
+}
+
+/* ---- Actions ---- */
+
+int audit_show_status(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = audit_log_add_node(log, &audit->remote, &audit->err);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return audit_fail(audit);
+    }
+    tell_policy("audit", log->policy);
+    if (!json_equal(log->policy, log->configured)) {
+        tell_policy("in this node's configuration", log->configured);
+    }
+    output_result(json_pack("{sO sO so?}", "policy", log->policy, "configured", log->configured,
+                            "log", status == SR_OK ? tell_copy(log->copies[0]) : NULL),
+                  "");
+    return EXIT_DONE;
+}
+
+int audit_adopt(struct audit *audit)
+{
+    Strongroom__V1__AuditAdoptRequest request = STRONGROOM__V1__AUDIT_ADOPT_REQUEST__INIT;
+    return sr_remote_call(&audit->remote, "/strongroom.v1.Audit/Adopt", REMOTE_CHANGE,
+                          &request.base, &strongroom__v1__audit_adopt_response__descriptor, NULL,
+                          &audit->err) == NULL
+               ? sr_remote_fail(&audit->remote, &audit->err)
+               : audit_show_status(audit);
+}
+
+int audit_search(struct audit *audit)
+{
+    int status = audit->file_count > 0
+                     ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
+                     : audit_log_add_node(&audit->log, &audit->remote, &audit->err);
+    if (status == SR_OK) {
+        status = audit_log_search(&audit->log, &audit->query, audit_entry_print, NULL, &audit->err);
+    }
+    return status == SR_OK ? EXIT_DONE : audit_fail(audit);
+}
+
+static int write_block(void *arg, const struct sr_audit_block *block, struct sr_err *err)
+{
+    return sr_audit_export_write(arg, block->bytes, err);
+}
+
+int audit_export(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    struct sr_err *err = &audit->err;
+    const char *path = audit->files[0];
+    if (audit_log_add_node(log, &audit->remote, err) != SR_OK) {
+        return audit_fail(audit);
+    }
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "wb");
+    if (file == NULL) {
+        return output_failure(audit->command, EXIT_FAILED,
+                              "name a new file, in a directory that you may write to",
+                              "create %s: %s", path, strerror(errno));
+    }
+    int status =
+        sr_audit_export_write(file, (struct sr_bytes){log->proof.data, log->proof.size}, err);
+    status = status == SR_OK ? audit_log_verify(log, write_block, file, err) : status;
+    if (status == SR_OK && (fflush(file) != 0 || fsync(fd) != 0)) {
+        status = sr_err_errno(err, SR_IO, errno, "write %s", path);
+    }
+    (void)fclose(file);
+    if (status != SR_OK) {
+        (void)unlink(path);
+        return audit_fail(audit);
+    }
+    output_result(tell_copy(log->copies[0]), "written to %s\n", path);
+    return EXIT_DONE;
+}
+
+/* Whether the signer of @proof is the one that was named, or else has signed a manifest. */
+static bool is_trusted(const struct audit *audit, const struct sr_audit_proof *proof)
+{
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    bool is = audit->signed_by != NULL && sr_audit_proof_is_by(proof, audit->signed_by);
+    for (size_t at = 0; audit->signed_by == NULL && at < audit->log.signers.size;
+         at += SR_SIGNING_BYTES) {
+        sr_fingerprint(audit->log.signers.data + at, fingerprint);
+        is = is || sr_audit_proof_is_by(proof, fingerprint);
+    }
+    return is;
+}
+
+/* TLS has shown who the nodes are. A file can come from anybody. */
+static int check_signers(struct audit *audit)
+{
+    for (size_t i = 0; i < audit->log.count; i++) {
+        const struct sr_audit_copy *copy = audit->log.copies[i];
+        bool must = audit->signed_by != NULL || (!copy->is_current && audit->log.signers.size > 0);
+        if (must && !is_trusted(audit, &copy->proof)) {
+            return sr_err_set(
+                &audit->err, SR_CORRUPT,
+                "%s: in the proof: foreign: its signer is not that of %s, nor a successor",
+                copy->name, audit->signed_by != NULL ? "--signed-by" : "the manifests");
+        }
+        if (!must && !copy->is_current && !audit->with_nodes) {
+            output_warning("anybody can have made %s: compare its signer, or use --signed-by",
+                           copy->name);
+        }
+    }
+    return SR_OK;
+}
+
+int audit_verify(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = SR_OK;
+    for (int i = 0; status == SR_OK && i < audit->file_count; i++) {
+        status = audit_log_add_file(log, audit->files[i], &audit->err);
+        /* Nodes must still have what a file has. Another file may just be older. */
+        struct sr_audit_anchor head = {.time_ms = UINT64_MAX};
+        if (status == SR_OK && audit->with_nodes) {
+            head.link = log->copies[i]->proof.head;
+            sr_buf_append(&log->anchors, &head, sizeof(head));
+        }
+    }
+    if (status == SR_OK && audit->with_nodes) {
+        status = audit_log_add_members(log, &audit->remote, &audit->err);
+    }
+    if (status != SR_OK || check_signers(audit) != SR_OK ||
+        audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
+        return audit_fail(audit);
+    }
+    json_t *copies = json_array();
+    for (size_t i = 0; i < log->count; i++) {
+        json_array_append_new(copies, tell_copy(log->copies[i]));
+    }
+    output_result(json_pack("{sb so}", "whole", true, "copies", copies),
+                  "the audit log is whole in %s\n",
+                  log->count == 1 ? "this copy" : "these copies, and they agree");
+    int code = EXIT_DONE;
+    for (size_t i = 0; i < json_array_size(log->unreached); i++) {
+        code = output_failure(
+            audit->command, EXIT_FAILED, "read that member's log, start it, and verify again",
+            "not verified: %s", json_string_value(json_array_get(log->unreached, i)));
+    }
+    return code;
+}

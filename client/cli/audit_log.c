@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Fetches copies of the audit log from nodes, page by page, and reads exports and manifests.
+ */
+#include "client/cli/audit_log.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <string.h>
+
+#include "base/list.h"
+#include "client/cli/input.h"
+#include "proto/rpc.pb-c.h"
+#include "storage/backup/manifest.h"
+#include "storage/keys/signed.h"
+
+/* A manifest and a proof may have their times from different nodes. */
+#define CLOCKS_APART_MS 5000
+
+/* ---- Nodes ---- */
+
+struct node_copy {
+    struct sr_audit_copy copy;
+    struct sr_remote remote; /* of this node alone */
+    struct sr_reader page;   /* in its arena */
+};
+
+static void *ask(struct sr_remote *remote, const char *method, const ProtobufCMessage *request,
+                 const ProtobufCMessageDescriptor *descriptor, struct sr_err *err)
+{
+    enum sr_grpc_code code = SR_GRPC_OK;
+    void *answer = sr_remote_call(remote, method, REMOTE_READ, request, descriptor, &code, err);
+    if (answer == NULL) {
+        err->status = code == SR_GRPC_DATA_LOSS ? SR_CORRUPT
+                      : code == SR_GRPC_ABORTED ? SR_AGAIN
+                                                : SR_REFUSED;
+    }
+    return answer;
+}
+
+static int next_of_node(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
+{
+    struct node_copy *node = sr_container(copy, struct node_copy, copy);
+    if (sr_reader_left(&node->page) == 0) {
+        Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
+        request.after = copy->at.number;
+        sr_arena_reset(&node->remote.arena);
+        const Strongroom__V1__AuditReadResponse *answer =
+            ask(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
+                &strongroom__v1__audit_read_response__descriptor, err);
+        if (answer == NULL) {
+            return err->status;
+        }
+        node->page = sr_reader_of(answer->blocks.data, answer->blocks.len);
+    }
+    return sr_audit_block_read(&node->page, ret)
+               ? SR_OK
+               : sr_audit_fault(err, copy->at.number + 1, "truncated: the node does not give it");
+}
+
+static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
+{
+    json_t *reads = json_array();
+    for (size_t i = 0; policy != NULL && i < policy->n_reads; i++) {
+        json_array_append_new(reads, json_string(policy->reads[i]));
+    }
+    bool is_on = policy != NULL && policy->enabled;
+    return json_pack("{sb so sI}", "enabled", is_on, "reads", reads, "retention_ms",
+                     is_on ? (json_int_t)policy->retention_ms : 0);
+}
+
+static int too_many(struct sr_err *err)
+{
+    return sr_err_set(err, SR_LIMIT, "more than %d copies", AUDIT_COPIES_MAX);
+}
+
+int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
+{
+    Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
+    const Strongroom__V1__AuditStatusResponse *answer =
+        ask(remote, "/strongroom.v1.Audit/Status", &request.base,
+            &strongroom__v1__audit_status_response__descriptor, err);
+    if (answer == NULL || log->count == AUDIT_COPIES_MAX) {
+        return answer == NULL ? err->status : too_many(err);
+    }
+    if (log->policy == NULL) {
+        log->policy = policy_json(answer->policy);
+        log->configured = policy_json(answer->configured);
+        sr_buf_append(&log->proof, answer->proof.data, answer->proof.len);
+    }
+    if (answer->proof.len == 0) {
+        return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log", remote->answered);
+    }
+    struct node_copy *node = sr_zalloc(sizeof(*node));
+    sr_remote_open_like(&node->remote, remote);
+    sr_remote_redirect(&node->remote, &remote->client_url, 1);
+    node->copy.name = node->remote.endpoints[0];
+    node->copy.next = next_of_node;
+    node->copy.is_current = true;
+    log->copies[log->count++] = &node->copy;
+    return sr_audit_proof_open((struct sr_bytes){answer->proof.data, answer->proof.len},
+                               &node->copy.proof, err);
+}
+
+int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    const Etcdserverpb__MemberListResponse *answer =
+        ask(remote, "/etcdserverpb.Cluster/MemberList", &request.base,
+            &etcdserverpb__member_list_response__descriptor, err);
+    size_t before = log->count;
+    int status =
+        answer == NULL ? err->status : sr_err_set(err, SR_REFUSED, "no member has an address");
+    log->unreached = json_array();
+    for (size_t i = 0; answer != NULL && status != SR_CORRUPT && i < answer->n_members; i++) {
+        const Etcdserverpb__Member *member = answer->members[i];
+        struct sr_remote one = {0};
+        if (member->n_clienturls == 0) {
+            continue; /* it has never started */
+        }
+        sr_remote_open_like(&one, remote);
+        sr_remote_redirect(&one, member->clienturls, member->n_clienturls);
+        status = audit_log_add_node(log, &one, err);
+        if (status != SR_OK) {
+            json_array_append_new(log->unreached, json_sprintf("%s: %s", member->name, err->text));
+            remote->advice = one.advice;
+        }
+        sr_remote_close(&one);
+    }
+    return status != SR_CORRUPT && log->count > before ? SR_OK : status;
+}
+
+/* ---- Files ---- */
+
+int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *err)
+{
+    if (log->count == AUDIT_COPIES_MAX) {
+        return too_many(err);
+    }
+    FILE *file = fopen(path, "rbe");
+    if (file == NULL) {
+        return sr_err_set(err, SR_IO, "open %s: %s", path, strerror(errno));
+    }
+    struct sr_audit_export *export = sr_zalloc(sizeof(*export));
+    log->copies[log->count++] = &export->copy;
+    return sr_audit_export_open(file, path, export, err);
+}
+
+static int add_manifest(struct audit_log *log, const char *path, struct sr_err *err)
+{
+    struct sr_buf file = {0};
+    struct sr_manifest *manifest = NULL;
+    int status = input_read(path, SR_SIGNED_BYTES_MAX, &file, err);
+    if (status == SR_OK) {
+        status = sr_manifest_open((struct sr_bytes){file.data, file.size},
+                                  &(struct sr_manifest_expect){0}, &manifest, err);
+    }
+    if (status == SR_OK && manifest->said->audit_until > 0) {
+        struct sr_audit_anchor anchor = {.link.number = manifest->said->audit_until,
+                                         .time_ms = manifest->said->ended_ms + CLOCKS_APART_MS};
+        memcpy(anchor.link.hash, manifest->said->audit_hash.data, SR_AUDIT_HASH_BYTES);
+        sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
+        if (log->signers.size == 0 || memmem(log->signers.data, log->signers.size,
+                                             manifest->public_key, SR_SIGNING_BYTES) == NULL) {
+            sr_buf_append(&log->signers, manifest->public_key, SR_SIGNING_BYTES);
+        }
+    }
+    sr_manifest_free(manifest);
+    sr_buf_close(&file);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
+}
+
+int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *err)
+{
+    FTS *walk = fts_open((char *[]){path, NULL}, FTS_LOGICAL, NULL);
+    const FTSENT *found = NULL;
+    size_t before = log->anchors.size;
+    int status = SR_OK;
+    if (walk == NULL) {
+        return sr_err_errno(err, SR_IO, errno, "open %s", path);
+    }
+    while (status == SR_OK && (found = fts_read(walk)) != NULL) {
+        const char *end = strrchr(found->fts_name, '.');
+        if (found->fts_info == FTS_DNR) {
+            status = sr_err_errno(err, SR_IO, found->fts_errno, "read %s", found->fts_path);
+        } else if (found->fts_info == FTS_F &&
+                   (found->fts_level == 0 || (end != NULL && strcmp(end, ".srm") == 0))) {
+            status = add_manifest(log, found->fts_path, err);
+        }
+    }
+    (void)fts_close(walk);
+    return status == SR_OK && log->anchors.size == before
+               ? sr_err_set(err, SR_INVALID,
+                            "%s: there is no manifest with a head of the audit log", path)
+               : status;
+}
+
+/* ---- All of them ---- */
+
+int audit_log_verify(struct audit_log *log,
+                     int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err),
+                     void *arg, struct sr_err *err)
+{
+    struct sr_audit_check check = {.copies = log->copies,
+                                   .copy_count = log->count,
+                                   .anchors = (void *)log->anchors.data,
+                                   .anchor_count =
+                                       log->anchors.size / sizeof(struct sr_audit_anchor),
+                                   .each = each,
+                                   .arg = arg};
+    return sr_audit_verify(&check, err);
+}
+
+void audit_log_close(struct audit_log *log)
+{
+    for (size_t i = 0; i < log->count; i++) {
+        struct sr_audit_copy *copy = log->copies[i]; /* the first member of either */
+        if (copy->next == next_of_node) {
+            sr_audit_proof_close(&copy->proof);
+            sr_remote_close(&sr_container(copy, struct node_copy, copy)->remote);
+        } else {
+            sr_audit_export_close(sr_container(copy, struct sr_audit_export, copy));
+        }
+        sr_free(copy);
+    }
+    sr_buf_close(&log->anchors);
+    sr_buf_close(&log->signers);
+    sr_buf_close(&log->proof);
+    json_decref(log->policy);
+    json_decref(log->configured);
+    json_decref(log->unreached);
+}

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What a client loop puts into the audit log: reads, refusals, and administration that makes no
+ * command (decision 0061). It proposes a note, of which apply makes the entry.
+ *
+ *   audited call ──► note ──committed──► the call runs again, and is served
+ *                      └──not──► refused
+ *   any refusal ──► note, within a budget for each certificate; beyond it, a count
+ */
+#ifndef SR_NODE_API_AUDIT_H
+#define SR_NODE_API_AUDIT_H
+
+#include "node/api/method.h"
+#include "storage/audit/describe.h"
+#include "storage/state/audit.h"
+
+#define SERVICE_AUDIT_BUDGETS 128
+
+struct service_audit {
+    Strongroom__V1__AuditRecord *record;
+    struct sr_audit_description description; /* of the note in the making */
+    uint64_t refilled_ns;
+    struct service_audit_budget {
+        char actor[SR_ACTOR_BYTES_MAX + 1]; /* the last budget is for all that find no other */
+        unsigned spent;
+        uint64_t left_out; /* refusals without an entry */
+    } budgets[SERVICE_AUDIT_BUDGETS];
+};
+
+/* ---- audit.c ---- */
+
+void service_audit_init(struct sr_service *service);
+void service_audit_close(struct sr_service *service);
+
+/* The record, valid until the next call of any function here. */
+const Strongroom__V1__AuditRecord *service_audit_record(struct sr_service *service);
+bool service_audit_is_on(struct sr_service *service);
+
+/* Whether reads of any key in @interval are audited. */
+bool service_audit_covers(struct sr_service *service, const struct sr_interval *interval);
+
+/* Whether @call may run now. @flags: AUDITED, NOTED, or neither: then its keys decide. False: it
+ * has failed, or runs again when it is recorded. */
+bool service_audit_admits(struct sr_service *service, struct sr_call *call,
+                          const ProtobufCMessage *message, unsigned flags);
+
+/* Begin a note on @call, with its request @message (NULL: not known). Returns the user. */
+const char *service_audit_describe(struct sr_service *service, const struct sr_call *call,
+                                   const ProtobufCMessage *message);
+
+/* Propose that note. Its answer comes to @pending; NULL: nowhere. */
+enum sr_api_error service_audit_propose(struct sr_service *service, const struct sr_call *call,
+                                        const char *user, const char *outcome,
+                                        const struct service_pending *pending);
+
+/* Propose it, and let @call wait. @then gets the answer, with tag 1. After an error the call is as
+ * it was. */
+enum sr_api_error service_audit_await(struct sr_service *service, struct sr_call *call,
+                                      const char *user, service_then then);
+
+/* ---- audit_refusals.c ---- */
+
+/* For sr_call.on_fail. @arg: the service. */
+void service_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
+                           const char *text);
+
+/* Record that @call was refused, with the note that is begun. */
+void service_audit_refused(struct sr_service *service, const struct sr_call *call, const char *user,
+                           const char *outcome);
+
+/* Refill the budgets, and record what was left out. UINT64_MAX: the node stops. */
+void service_audit_tick(struct sr_service *service, uint64_t now_ns);
+
+/* ---- v1_audit.c: methods ---- */
+
+void service_audit_status(struct sr_service *service, struct sr_call *call,
+                          ProtobufCMessage *message);
+void service_audit_read(struct sr_service *service, struct sr_call *call,
+                        ProtobufCMessage *message);
+void service_audit_adopt(struct sr_service *service, struct sr_call *call,
+                         ProtobufCMessage *message);
+
+#endif

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Records calls that fail before they reach the log. Whoever has a certificate can be refused as
+ * often as he likes, and must not fill the disks with it, nor push out the refusals of others. So
+ * each certificate has a budget. What goes beyond it is counted, and the count is an entry.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/secret.h"
+#include "node/api/audit.h"
+#include "proto/message.h"
+#include "storage/audit/keys.h"
+
+#define BUDGET    200
+#define REFILL    2 /* each REFILL_NS */
+#define REFILL_NS UINT64_C(10000000000)
+
+/* Of its keys, and of its detail. */
+#define REFUSAL_BYTES_MAX 1024
+
+static struct service_audit_budget *budget_of(struct service_audit *audit, const char *actor)
+{
+    struct service_audit_budget *unused = NULL;
+    for (size_t i = 0; i < SERVICE_AUDIT_BUDGETS - 1; i++) {
+        struct service_audit_budget *budget = &audit->budgets[i];
+        if (strcmp(budget->actor, actor) == 0) {
+            return budget;
+        }
+        unused = unused == NULL && budget->spent == 0 && budget->left_out == 0 ? budget : unused;
+    }
+    if (unused == NULL) {
+        return &audit->budgets[SERVICE_AUDIT_BUDGETS - 1];
+    }
+    (void)snprintf(unused->actor, sizeof(unused->actor), "%s", actor);
+    return unused;
+}
+
+static bool can_record(const struct sr_service *service)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(service->context->consensus, &info);
+    return info.leader != 0 && service_takes_puts(service);
+}
+
+void service_audit_refused(struct sr_service *service, const struct sr_call *call, const char *user,
+                           const char *outcome)
+{
+    struct sr_audit_description *description = &service->audit->description;
+    struct service_audit_budget *budget = budget_of(service->audit, call->actor);
+    struct sr_reader keys = sr_reader_of(description->keys.data, description->keys.size);
+    description->keys.size = sr_audit_keys_take(&keys, REFUSAL_BYTES_MAX).size;
+    if (description->detail.size > REFUSAL_BYTES_MAX) {
+        description->detail.size = REFUSAL_BYTES_MAX;
+    }
+    if (sr_reader_left(&keys) > 0) {
+        sr_audit_detail(description, "more_keys", "1");
+    }
+    if (budget->spent < BUDGET && can_record(service) &&
+        service_audit_propose(service, call, user, outcome, NULL) == SR_API_NONE) {
+        budget->spent++;
+    } else {
+        budget->left_out++;
+    }
+}
+
+static void wipe_password(ProtobufCMessage *message)
+{
+    const ProtobufCFieldDescriptor *field =
+        message == NULL
+            ? NULL
+            : protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "password");
+    if (field != NULL) {
+        char *password = *(char **)((char *)message + field->offset);
+        sr_secret_wipe(password, strlen(password));
+    }
+}
+
+void service_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
+                           const char *text)
+{
+    struct sr_service *service = arg;
+    enum sr_api_error error = sr_api_error_of_text(text);
+    /* "Not now" is no refusal, and a node that says so can hardly record it. */
+    if (!service_audit_is_on(service) || code == SR_GRPC_UNAVAILABLE ||
+        code == SR_GRPC_DEADLINE_EXCEEDED || error == SR_API_TOO_MANY_REQUESTS) {
+        return;
+    }
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    ProtobufCMessage *message = sr_message_unpack(service_method_of(call->path)->request, &arena,
+                                                  call->message.data, call->message.size, NULL);
+    const char *user = service_audit_describe(service, call, message);
+    if (error == SR_API_NONE) {
+        sr_audit_detail(&service->audit->description, "reason", "%.200s", text);
+    }
+    service_audit_refused(service, call, user,
+                          error == SR_API_NONE ? "REFUSED" : sr_audit_outcome(error));
+    wipe_password(message);
+    sr_arena_close(&arena);
+}
+
+static bool record_count(struct sr_service *service, const struct service_audit_budget *budget)
+{
+    static const char operation[] = "audit.left_out";
+    struct sr_audit_description *description = &service->audit->description;
+    sr_audit_description_clear(description);
+    sr_buf_append(&description->operation, operation, strlen(operation));
+    sr_audit_detail(description, "refusals", "%" PRIu64, budget->left_out);
+    return service_audit_propose(service, &(struct sr_call){.actor = budget->actor}, "", "REFUSED",
+                                 NULL) == SR_API_NONE;
+}
+
+void service_audit_tick(struct sr_service *service, uint64_t now_ns)
+{
+    struct service_audit *audit = service->audit;
+    if (now_ns - audit->refilled_ns < REFILL_NS) {
+        return;
+    }
+    audit->refilled_ns = now_ns;
+    for (size_t i = 0; i < SERVICE_AUDIT_BUDGETS; i++) {
+        struct service_audit_budget *budget = &audit->budgets[i];
+        budget->spent -= budget->spent < REFILL ? budget->spent : REFILL;
+        if (budget->left_out > 0 && can_record(service) && record_count(service, budget)) {
+            budget->left_out = 0;
+        }
+    }
+}

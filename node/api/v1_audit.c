@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom.v1.Audit. A node only hands out blocks: the client searches them, and checks the
+ * chain.
+ */
+#include "base/clock.h"
+#include "node/api/audit.h"
+#include "node/api/auth.h"
+#include "proto/level.h"
+#include "storage/mvcc/audit_table.h"
+
+static void answer(struct sr_service *service, struct sr_call *call, int status,
+                   const struct sr_err *err, const ProtobufCMessage *response)
+{
+    if (status == SR_OK) {
+        service_reply(service, call, sr_store_revision(service->context->store), response);
+    } else if (status == SR_NOT_FOUND) {
+        sr_call_fail_api(call, SR_API_CLUSTER_UNKNOWN); /* the signing key comes in a moment */
+    } else {
+        sr_call_fail(
+            call, status == SR_REFUSED || status == SR_LIMIT ? SR_GRPC_ABORTED : SR_GRPC_DATA_LOSS,
+            err->text);
+    }
+}
+
+void service_audit_status(struct sr_service *service, struct sr_call *call,
+                          ProtobufCMessage *message)
+{
+    Strongroom__V1__AuditStatusResponse response = STRONGROOM__V1__AUDIT_STATUS_RESPONSE__INIT;
+    struct sr_buf proof = {0};
+    struct sr_err err = {0};
+    (void)message;
+    if (!service_is_caught_up(service, call)) {
+        return;
+    }
+    response.policy = service_audit_record(service)->policy;
+    response.configured = service_unconst(&service->context->audit);
+    int status = sr_audit_prove(service->context->store, sr_clock_wall_ms(), &proof, &err);
+    response.proof = (ProtobufCBinaryData){proof.size, proof.data};
+    answer(service, call, status, &err, &response.base);
+    sr_buf_close(&proof);
+}
+
+void service_audit_read(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__V1__AuditReadResponse response = STRONGROOM__V1__AUDIT_READ_RESPONSE__INIT;
+    uint64_t after = ((const Strongroom__V1__AuditReadRequest *)message)->after;
+    struct sr_store *store = service->context->store;
+    struct sr_view *view = NULL;
+    struct sr_buf blocks = {0};
+    struct sr_err err = {0};
+    int status = sr_view_open(store, &view, &err);
+    if (status == SR_OK) {
+        status = sr_audit_judge(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
+    }
+    sr_view_close(view);
+    if (status == SR_OK && !sr_call_gather(call, blocks.size)) {
+        status = sr_err_set(&err, SR_LIMIT, "too many answers wait for their clients");
+    }
+    response.blocks = (ProtobufCBinaryData){blocks.size, blocks.data};
+    answer(service, call, status, &err, &response.base);
+    sr_buf_wipe(&blocks);
+}
+
+void service_audit_adopt(struct sr_service *service, struct sr_call *call,
+                         ProtobufCMessage *message)
+{
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    (void)message;
+    if (!service_acts_at(service, SR_FEATURE_LEVEL_AUDIT)) {
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
+                     "strongroom: there is no audit log while a member runs a version that does "
+                     "not know it, or has not been seen yet: upgrade and start all of them");
+        return;
+    }
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_ADOPT;
+    change.adopt = service_unconst(&service->context->audit);
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
+    command.audit = &change;
+    (void)service_propose(service, call, &command, SERVICE_WRITE);
+}

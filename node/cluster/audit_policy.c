@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A proposal that fails is made again in the next round.
+ */
+#include "node/cluster/audit_policy.h"
+
+#include "base/clock.h"
+#include "storage/state/backups.h"
+#include "storage/state/cluster.h"
+
+#define TIMEOUT_MS 2000
+
+Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
+{
+    Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
+    policy.enabled = config->audit.enabled;
+    policy.reads = config->audit.reads;
+    policy.n_reads = config->audit.reads_count;
+    policy.retention_ms = config->audit.retention_ms;
+    return policy;
+}
+
+/* The last entry that each target has. Later ones stay, or its backups would have a gap. */
+static uint64_t backed_up_until(const struct sr_config_offsite *config, struct sr_store *store)
+{
+    Strongroom__OffsiteRecord *record = NULL;
+    uint64_t until = UINT64_MAX;
+    if (config == NULL || sr_store_backups(store, &record, NULL) != SR_OK) {
+        return config == NULL ? until : 0;
+    }
+    for (size_t i = 0; i < config->targets_count; i++) {
+        const char *name = config->targets[i].name;
+        const Strongroom__OffsiteChain *changes =
+            config->changes_every_ms == 0 ? NULL
+                                          : sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
+        uint64_t has =
+            sr_backup_audit_since(record, name, changes == NULL ? 0 : changes->until_revision);
+        until = has < until ? has : until;
+    }
+    strongroom__offsite_record__free_unpacked(record, NULL);
+    return until;
+}
+
+static bool is_alone(struct sr_store *store)
+{
+    Strongroom__ClusterRecord *record = NULL;
+    bool is = sr_store_cluster(store, &record, NULL) == SR_OK && record->n_members == 1;
+    strongroom__cluster_record__free_unpacked(record, NULL);
+    return is;
+}
+
+void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct sr_store *store,
+                          struct sr_proposer *proposer)
+{
+    Strongroom__V1__AuditRecord *record = sr_store_audit(store);
+    Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(config);
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
+    struct sr_buf mark = {0};
+    struct sr_err err = {0};
+    if (!sr_audit_policy_includes(record->policy, &wanted)) {
+        change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
+        change.extend = &wanted;
+        (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
+    } else if (record->policy->enabled &&
+               (record->expired == 0 || record->expired_by != self || is_alone(store))) {
+        uint64_t until = backed_up_until(config->offsite, store);
+        until = record->expired > 0 && record->expired < until ? record->expired : until;
+        (void)sr_audit_mark_expired(store, sr_clock_wall_ms(), record->policy->retention_ms, until,
+                                    &mark, &err); /* a damaged store says so itself */
+    }
+    if (mark.size > 0) {
+        prune.mark = (ProtobufCBinaryData){mark.size, mark.data};
+        prune.member_id = self;
+        change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE;
+        change.prune = &prune;
+        (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
+    }
+    sr_buf_close(&mark);
+    sr_audit_record_free(record);
+}

@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * An entry says only how it differs from the one before it in its block:
+ *
+ *   a bit for each field that differs u8; differences of time and revision, as zigzag varints;
+ *   each of those fields as size varint and bytes
+ */
+#include "storage/audit/block.h"
+
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "base/check.h"
+
+#define FRAME_BYTES 10
+
+/* Three or four such blocks fill a page of LMDB. It decides the hashes, so it must never change. */
+#define FULL_BYTES 1200
+
+bool sr_audit_link_equal(const struct sr_audit_link *a, const struct sr_audit_link *b)
+{
+    return a->number == b->number && memcmp(a->hash, b->hash, sizeof(a->hash)) == 0;
+}
+
+void sr_audit_span_pack(const struct sr_audit_span *span, struct sr_buf *out)
+{
+    sr_buf_append_u64(out, span->base.number);
+    sr_buf_append(out, span->base.hash, SR_AUDIT_HASH_BYTES);
+    sr_buf_append_u64(out, span->head.number);
+    sr_buf_append(out, span->head.hash, SR_AUDIT_HASH_BYTES);
+}
+
+void sr_audit_span_read(struct sr_reader *reader, struct sr_audit_span *ret)
+{
+    ret->base.number = sr_read_u64(reader);
+    sr_read_copy(reader, ret->base.hash, SR_AUDIT_HASH_BYTES);
+    ret->head.number = sr_read_u64(reader);
+    sr_read_copy(reader, ret->head.hash, SR_AUDIT_HASH_BYTES);
+    reader->failed |= ret->head.number == 0 || ret->head.number < ret->base.number ||
+                      ret->head.number > INT64_MAX;
+}
+
+static EVP_MD *sha256; /* fetched once: looking it up costs more than hashing a block */
+
+static void fetch_sha256(void)
+{
+    sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
+}
+
+static void hash_block(const struct sr_audit_link *before, struct sr_bytes block,
+                       uint8_t ret[SR_AUDIT_HASH_BYTES])
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    sr_check(pthread_once(&once, fetch_sha256) == 0);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    sr_check(context != NULL && EVP_DigestInit_ex2(context, sha256, NULL) == 1 &&
+             EVP_DigestUpdate(context, before->hash, SR_AUDIT_HASH_BYTES) == 1 &&
+             EVP_DigestUpdate(context, block.data, block.size - SR_AUDIT_HASH_BYTES) == 1 &&
+             EVP_DigestFinal_ex(context, ret, NULL) == 1);
+    EVP_MD_CTX_free(context);
+}
+
+/* ---- Writing ---- */
+
+static void append_varint(struct sr_buf *out, uint64_t value)
+{
+    sr_buf_reserve(out, 10);
+    out->size = (size_t)(sr_put_varint(out->data + out->size, value) - out->data);
+}
+
+static void append_difference(struct sr_buf *out, uint64_t *last, uint64_t value)
+{
+    uint64_t difference = value - *last;
+    append_varint(out, difference << 1 ^ (0 - (difference >> 63)));
+    *last = value;
+}
+
+bool sr_audit_draft_add(struct sr_audit_draft *draft, const struct sr_audit_entry *entry)
+{
+    struct sr_buf *out = &draft->bytes;
+    if (draft->count == 0) {
+        *draft = (struct sr_audit_draft){.bytes = *out};
+        sr_buf_clear(out);
+        (void)sr_buf_extend(out, FRAME_BYTES);
+    }
+    size_t mask_at = out->size;
+    sr_buf_append_u8(out, 0);
+    append_difference(out, &draft->time_ms, entry->time_ms);
+    append_difference(out, &draft->revision, entry->revision);
+    for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
+        struct sr_bytes field = entry->fields[i];
+        field.size = field.size < SR_AUDIT_FIELD_BYTES_MAX ? field.size : SR_AUDIT_FIELD_BYTES_MAX;
+        if (!sr_bytes_equal(
+                field, (struct sr_bytes){out->data + draft->fields[i].at, draft->fields[i].size})) {
+            out->data[mask_at] |= (uint8_t)(1u << i);
+            append_varint(out, field.size);
+            draft->fields[i].at = out->size;
+            draft->fields[i].size = field.size;
+            sr_buf_append(out, field.data, field.size);
+        }
+    }
+    draft->count++;
+    return out->size >= FULL_BYTES;
+}
+
+struct sr_audit_block sr_audit_draft_end(struct sr_audit_draft *draft,
+                                         const struct sr_audit_link *head)
+{
+    struct sr_audit_block block;
+    uint8_t *hash = sr_buf_extend(&draft->bytes, SR_AUDIT_HASH_BYTES);
+    struct sr_bytes bytes = {draft->bytes.data, draft->bytes.size};
+    sr_put_u64(draft->bytes.data, head->number + 1);
+    sr_put_u16(draft->bytes.data + 8, draft->count);
+    hash_block(head, bytes, hash);
+    sr_check(sr_audit_block_open(bytes, &block));
+    draft->count = 0;
+    return block;
+}
+
+void sr_audit_block_pack(const struct sr_audit_block *block, struct sr_buf *out)
+{
+    sr_buf_append_u32(out, (uint32_t)block->bytes.size);
+    sr_buf_append(out, block->bytes.data, block->bytes.size);
+}
+
+/* ---- Reading ---- */
+
+bool sr_audit_block_open(struct sr_bytes bytes, struct sr_audit_block *ret)
+{
+    struct sr_reader reader = sr_reader_of(bytes.data, bytes.size);
+    uint64_t first = sr_read_u64(&reader);
+    uint16_t count = sr_read_u16(&reader);
+    if (bytes.size <= FRAME_BYTES + SR_AUDIT_HASH_BYTES || bytes.size > SR_AUDIT_BLOCK_BYTES_MAX ||
+        first == 0 || first > INT64_MAX || count == 0) {
+        return false;
+    }
+    *ret = (struct sr_audit_block){.bytes = bytes, .first = first, .end.number = first + count - 1};
+    memcpy(ret->end.hash, bytes.data + bytes.size - SR_AUDIT_HASH_BYTES, SR_AUDIT_HASH_BYTES);
+    return true;
+}
+
+bool sr_audit_block_read(struct sr_reader *reader, struct sr_audit_block *ret)
+{
+    return sr_audit_block_open(sr_read_bytes(reader, sr_read_u32(reader)), ret);
+}
+
+int sr_audit_fault(struct sr_err *err, uint64_t number, const char *what)
+{
+    return sr_err_set(err, SR_CORRUPT, "at entry %" PRIu64 ": %s", number, what);
+}
+
+int sr_audit_follow(struct sr_audit_link *link, const struct sr_audit_block *block,
+                    struct sr_err *err)
+{
+    uint8_t hash[SR_AUDIT_HASH_BYTES];
+    if (block->first != link->number + 1) {
+        return sr_err_set(
+            err, SR_CORRUPT, "at entry %" PRIu64 ": %s: entry %" PRIu64 " stands in its place",
+            link->number + 1, block->first > link->number ? "deleted or reordered" : "replayed",
+            block->first);
+    }
+    hash_block(link, block->bytes, hash);
+    if (memcmp(hash, block->end.hash, sizeof(hash)) != 0) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "at entry %" PRIu64 ": edited: the block from there to entry %" PRIu64
+                          " does not fit its hash, or the block before it",
+                          block->first, block->end.number);
+    }
+    *link = block->end;
+    return SR_OK;
+}
+
+static uint64_t read_difference(struct sr_reader *reader)
+{
+    uint64_t zigzag = sr_read_varint(reader);
+    return zigzag >> 1 ^ (0 - (zigzag & 1));
+}
+
+int sr_audit_block_each(const struct sr_audit_block *block, sr_audit_each *each, void *arg,
+                        struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(block->bytes.data + FRAME_BYTES,
+                                           block->bytes.size - FRAME_BYTES - SR_AUDIT_HASH_BYTES);
+    struct sr_audit_entry entry = {.number = block->first};
+    for (; entry.number <= block->end.number; entry.number++) {
+        unsigned mask = sr_read_u8(&reader);
+        entry.time_ms += read_difference(&reader);
+        entry.revision += read_difference(&reader);
+        for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
+            if ((mask >> i & 1) != 0) {
+                entry.fields[i] = sr_read_bytes(&reader, sr_read_varint(&reader));
+            }
+        }
+        if (reader.failed || (entry.number == block->end.number && sr_reader_left(&reader) > 0)) {
+            return sr_audit_fault(err, entry.number, "edited: it is malformed");
+        }
+        each(arg, &entry);
+    }
+    return SR_OK;
+}

@@ -1,0 +1,196 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Walks the fields of a message. It recurses no deeper than messages may be nested.
+ */
+#include "storage/audit/describe.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "storage/audit/block.h"
+#include "storage/audit/keys.h"
+
+#define TEXT_BYTES_MAX 1024
+
+void sr_audit_description_clear(struct sr_audit_description *description)
+{
+    sr_buf_clear(&description->operation);
+    sr_buf_clear(&description->detail);
+    sr_buf_clear(&description->keys);
+}
+
+void sr_audit_description_close(struct sr_audit_description *description)
+{
+    sr_buf_wipe(&description->operation);
+    sr_buf_wipe(&description->detail);
+    sr_buf_wipe(&description->keys);
+}
+
+const char *sr_audit_outcome(enum sr_api_error error)
+{
+#define X(name, code, text) #name,
+    static const char *const names[] = {SR_API_ERRORS(X)};
+#undef X
+    return error == SR_API_NONE ? "ok" : names[error];
+}
+
+void sr_audit_detail(struct sr_audit_description *description, const char *name, const char *format,
+                     ...)
+{
+    struct sr_buf *out = &description->detail;
+    char value[2 * TEXT_BYTES_MAX + 3];
+    va_list arguments;
+    if (out->size >= SR_AUDIT_FIELD_BYTES_MAX) {
+        return;
+    }
+    va_start(arguments, format);
+    (void)vsnprintf(value, sizeof(value), format, arguments);
+    va_end(arguments);
+    sr_buf_append(out, " ", out->size > 0);
+    sr_buf_append(out, name, strlen(name));
+    sr_buf_append_u8(out, '=');
+    sr_buf_append(out, value, strlen(value));
+}
+
+/* In quotes, and with those inside doubled: a text cannot pass for further fields. */
+static void add_text(struct sr_audit_description *description, const char *name, const char *text)
+{
+    char quoted[2 * TEXT_BYTES_MAX + 1];
+    size_t size = 0;
+    if (strcasestr(name, "password") != NULL || strstr(name, "token") != NULL ||
+        strstr(name, "secret") != NULL) {
+        return;
+    }
+    for (size_t i = 0; i < TEXT_BYTES_MAX && text[i] != 0; i++) {
+        quoted[size++] = text[i];
+        if (text[i] == '"') {
+            quoted[size++] = '"';
+        }
+    }
+    quoted[size] = 0;
+    sr_audit_detail(description, name, "\"%s\"", quoted);
+}
+
+/* Members and leases are known by hexadecimal ids. */
+static void add_number(struct sr_audit_description *description, const char *name, uint64_t value)
+{
+    static const char *const ids[] = {"id",       "ID",     "member_id", "memberID",
+                                      "targetID", "remove", "removed",   "promote"};
+    bool is_id = false;
+    for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++) {
+        is_id = is_id || strcmp(name, ids[i]) == 0;
+    }
+    if (value != 0) {
+        sr_audit_detail(description, name, is_id ? "%" PRIx64 : "%" PRIu64, value);
+    }
+}
+
+/* Add item @i of the @values of @field. */
+static void add_value(struct sr_audit_description *description,
+                      const ProtobufCFieldDescriptor *field, const void *values, size_t i)
+{
+    const char *name = field->name;
+    if (field->type == PROTOBUF_C_TYPE_MESSAGE) {
+        const ProtobufCMessage *inner = ((const ProtobufCMessage *const *)values)[i];
+        if (inner != NULL) {
+            sr_audit_describe(description, inner);
+        }
+    } else if (field->type == PROTOBUF_C_TYPE_STRING) {
+        const char *text = ((const char *const *)values)[i];
+        if (text[0] != 0 || field->label == PROTOBUF_C_LABEL_REPEATED) {
+            add_text(description, name, text);
+        }
+    } else if (field->type == PROTOBUF_C_TYPE_BYTES) {
+        ProtobufCBinaryData bytes = ((const ProtobufCBinaryData *)values)[i];
+        if (bytes.len > 0 && (strcmp(name, "subject") == 0 || strcmp(name, "prefix") == 0)) {
+            sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
+                                     (struct sr_bytes){bytes.data, bytes.len});
+        }
+    } else if (field->type == PROTOBUF_C_TYPE_ENUM) {
+        const ProtobufCEnumValue *value =
+            protobuf_c_enum_descriptor_get_value(field->descriptor, ((const int *)values)[i]);
+        sr_audit_detail(description, name, "%s", value != NULL ? value->name : "?");
+    } else if (field->type == PROTOBUF_C_TYPE_BOOL || field->type == PROTOBUF_C_TYPE_UINT32) {
+        add_number(description, name, ((const uint32_t *)values)[i]);
+    } else if (field->type == PROTOBUF_C_TYPE_INT64 || field->type == PROTOBUF_C_TYPE_UINT64 ||
+               field->type == PROTOBUF_C_TYPE_FIXED64) {
+        add_number(description, name, ((const uint64_t *)values)[i]);
+    }
+}
+
+static const void *member(const ProtobufCMessage *message, unsigned offset)
+{
+    return (const char *)message + offset;
+}
+
+static bool is_choice(const ProtobufCFieldDescriptor *field)
+{
+    return (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0;
+}
+
+static bool is_chosen(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field)
+{
+    return is_choice(field) &&
+           *(const uint32_t *)member(message, field->quantifier_offset) == field->id;
+}
+
+/* A permission names its keys as a Range does. */
+static void add_range(struct sr_buf *keys, const ProtobufCMessage *message)
+{
+    const ProtobufCFieldDescriptor *key =
+        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "key");
+    const ProtobufCFieldDescriptor *end =
+        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, "range_end");
+    if (key != NULL && end != NULL && key->type == PROTOBUF_C_TYPE_BYTES &&
+        end->type == PROTOBUF_C_TYPE_BYTES) {
+        const ProtobufCBinaryData *from = member(message, key->offset);
+        const ProtobufCBinaryData *to = member(message, end->offset);
+        sr_audit_keys_add(keys, SR_AUDIT_ABOUT, (struct sr_bytes){from->data, from->len},
+                          (struct sr_bytes){to->data, to->len});
+    }
+}
+
+void sr_audit_describe(struct sr_audit_description *description, const ProtobufCMessage *request)
+{
+    if (request->descriptor == &etcdserverpb__range_request__descriptor) {
+        const Etcdserverpb__RangeRequest *range = (const void *)request;
+        add_number(description, "revision", (uint64_t)range->revision);
+        add_number(description, "limit", (uint64_t)range->limit);
+        add_number(description, "keys_only", range->keys_only != 0);
+        add_number(description, "count_only", range->count_only != 0);
+    }
+    if (sr_audit_keys_of(&description->keys, request)) {
+        return;
+    }
+    add_range(&description->keys, request);
+    for (unsigned i = 0; i < request->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &request->descriptor->fields[i];
+        const void *values = member(request, field->offset);
+        size_t count = !is_choice(field) || is_chosen(request, field);
+        if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+            count = *(const size_t *)member(request, field->quantifier_offset);
+            values = *(const void *const *)values;
+        }
+        for (size_t k = 0; k < count; k++) {
+            add_value(description, field, values, k);
+        }
+    }
+}
+
+const ProtobufCMessage *sr_audit_describe_choice(struct sr_audit_description *description,
+                                                 const ProtobufCMessage *message)
+{
+    for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &message->descriptor->fields[i];
+        if (is_chosen(message, field)) {
+            sr_buf_append(&description->operation, ".", description->operation.size > 0);
+            sr_buf_append(&description->operation, field->name, strlen(field->name));
+            return field->type == PROTOBUF_C_TYPE_MESSAGE
+                       ? *(const ProtobufCMessage *const *)member(message, field->offset)
+                       : NULL;
+        }
+    }
+    return NULL;
+}

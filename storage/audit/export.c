@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes and reads the pieces of an export.
+ */
+#include "storage/audit/export.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "base/list.h"
+
+int sr_audit_export_write(FILE *file, struct sr_bytes piece, struct sr_err *err)
+{
+    uint8_t size[4];
+    sr_put_u32(size, (uint32_t)piece.size);
+    return fwrite(size, sizeof(size), 1, file) == 1 && fwrite(piece.data, piece.size, 1, file) == 1
+               ? SR_OK
+               : sr_err_errno(err, SR_IO, errno, "write the export");
+}
+
+static int read_piece(struct sr_audit_export *export, struct sr_bytes *ret, struct sr_err *err)
+{
+    uint8_t packed[4];
+    if (fread(packed, sizeof(packed), 1, export->file) == 1) {
+        size_t size = sr_get_u32(packed);
+        if (size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX) {
+            return sr_err_set(err, SR_CORRUPT, "edited: a piece of %zu bytes", size);
+        }
+        sr_buf_clear(&export->piece);
+        if (fread(sr_buf_extend(&export->piece, size), size, 1, export->file) == 1) {
+            *ret = (struct sr_bytes){export->piece.data, size};
+            return SR_OK;
+        }
+    }
+    return ferror(export->file) ? sr_err_errno(err, SR_IO, errno, "read")
+                                : sr_err_set(err, SR_CORRUPT, "truncated: the file ends there");
+}
+
+static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
+{
+    struct sr_audit_export *export = sr_container(copy, struct sr_audit_export, copy);
+    struct sr_bytes piece = {0};
+    uint64_t number = copy->at.number + 1;
+    if (read_piece(export, &piece, err) != SR_OK) {
+        return sr_err_prefix(err, "at entry %" PRIu64, number);
+    }
+    if (!sr_audit_block_open(piece, ret)) {
+        return sr_audit_fault(err, number, "edited: there is no block");
+    }
+    if (ret->first == number && sr_audit_link_equal(&ret->end, &copy->proof.head) &&
+        fgetc(export->file) != EOF) {
+        return sr_audit_fault(err, ret->end.number + 1,
+                              "replayed: the file goes on behind its head");
+    }
+    return SR_OK;
+}
+
+int sr_audit_export_open(FILE *file, const char *name, struct sr_audit_export *ret,
+                         struct sr_err *err)
+{
+    struct sr_bytes piece = {0};
+    *ret = (struct sr_audit_export){.copy = {.name = name, .next = next_block}, .file = file};
+    if (read_piece(ret, &piece, err) != SR_OK) {
+        return sr_err_prefix(err, "%s: in the proof", name);
+    }
+    return sr_audit_proof_open(piece, &ret->copy.proof, err) == SR_OK
+               ? SR_OK
+               : sr_err_prefix(err, "%s", name);
+}
+
+void sr_audit_export_close(struct sr_audit_export *export)
+{
+    if (export->file != NULL) {
+        (void)fclose(export->file);
+    }
+    sr_audit_proof_close(&export->copy.proof);
+    sr_buf_wipe(&export->piece);
+}

@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Signs and opens marks and proofs. The payload of a mark is its link: number u64, hash 32.
+ */
+#include "storage/audit/proof.h"
+
+#include <inttypes.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "storage/keys/signed.h"
+#include "storage/keys/succession.h"
+
+#define MARK_LABEL  "strongroom audit mark"
+#define PROOF_LABEL "strongroom audit proof"
+#define MARK_BYTES  (8 + SR_AUDIT_HASH_BYTES)
+
+const char *sr_audit_link_text(const struct sr_audit_link *link, char out[SR_AUDIT_LINK_CHARS])
+{
+    (void)snprintf(out, SR_AUDIT_LINK_CHARS,
+                   "%" PRIu64 ":%016" PRIx64 "%016" PRIx64 "%016" PRIx64 "%016" PRIx64,
+                   link->number, sr_get_u64(link->hash), sr_get_u64(link->hash + 8),
+                   sr_get_u64(link->hash + 16), sr_get_u64(link->hash + 24));
+    return out;
+}
+
+bool sr_audit_link_parse(const char *text, struct sr_audit_link *ret)
+{
+    char *end = NULL;
+    size_t size = 0;
+    ret->number = strtoull(text, &end, 10);
+    return ret->number > 0 && ret->number <= INT64_MAX && *end == ':' &&
+           OPENSSL_hexstr2buf_ex(ret->hash, sizeof(ret->hash), &size, end + 1, 0) == 1 &&
+           size == sizeof(ret->hash);
+}
+
+int sr_audit_mark_sign(const struct sr_audit_link *base, const uint8_t seed[SR_SIGNING_BYTES],
+                       struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t payload[MARK_BYTES];
+    sr_put_u64(payload, base->number);
+    memcpy(payload + 8, base->hash, SR_AUDIT_HASH_BYTES);
+    return sr_signed_pack(MARK_LABEL, seed, (struct sr_bytes){payload, sizeof(payload)}, out, err);
+}
+
+int sr_audit_mark_open(ProtobufCBinaryData document, struct sr_audit_mark *ret, struct sr_err *err)
+{
+    char link[SR_AUDIT_LINK_CHARS];
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    uint8_t *payload = NULL;
+    size_t size = 0;
+    int status = sr_signed_open(MARK_LABEL, (struct sr_bytes){document.data, document.len},
+                                &payload, &size, ret->signer, err);
+    if (status == SR_OK && size != MARK_BYTES) {
+        status = sr_err_set(err, SR_CORRUPT, "edited: a mark of %zu bytes", size);
+    } else if (status == SR_OK) {
+        ret->base.number = sr_get_u64(payload);
+        memcpy(ret->base.hash, payload + 8, SR_AUDIT_HASH_BYTES);
+        sr_fingerprint(ret->signer, fingerprint);
+        (void)snprintf(ret->detail, sizeof(ret->detail), "until=%s signed_by=%s",
+                       sr_audit_link_text(&ret->base, link), fingerprint);
+    }
+    sr_free(payload);
+    return status;
+}
+
+int sr_audit_proof_sign(const Strongroom__V1__AuditProof *said,
+                        const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
+                        struct sr_err *err)
+{
+    uint8_t *payload = sr_alloc(protobuf_c_message_get_packed_size(&said->base));
+    size_t size = protobuf_c_message_pack(&said->base, payload);
+    int status = sr_signed_pack(PROOF_LABEL, seed, (struct sr_bytes){payload, size}, out, err);
+    sr_free(payload);
+    return status;
+}
+
+static bool take_links(struct sr_audit_proof *proof)
+{
+    proof->head = proof->mark.base;
+    for (size_t i = 0; i < proof->said->n_links; i++) {
+        const Strongroom__V1__AuditLink *link = proof->said->links[i];
+        if (i == SR_AUDIT_LINKS_MAX || link->number <= proof->head.number ||
+            link->hash.len != SR_AUDIT_HASH_BYTES) {
+            return false;
+        }
+        proof->head.number = link->number;
+        memcpy(proof->head.hash, link->hash.data, SR_AUDIT_HASH_BYTES);
+        proof->links[i] = proof->head;
+    }
+    return proof->said->n_links > 0;
+}
+
+int sr_audit_proof_open(struct sr_bytes document, struct sr_audit_proof *ret, struct sr_err *err)
+{
+    uint8_t *payload = NULL;
+    size_t size = 0;
+    *ret = (struct sr_audit_proof){0};
+    int status = sr_signed_open(PROOF_LABEL, document, &payload, &size, ret->signer, err);
+    if (status == SR_OK) {
+        ret->said = strongroom__v1__audit_proof__unpack(NULL, size, payload);
+    }
+    sr_free(payload);
+    if (ret->said != NULL && ret->said->mark.len > 0) {
+        status = sr_audit_mark_open(ret->said->mark, &ret->mark, err);
+    }
+    if (status == SR_OK && (ret->said == NULL || !take_links(ret))) {
+        status = sr_err_set(err, SR_CORRUPT, "edited: it is malformed");
+    }
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "in the proof");
+}
+
+void sr_audit_proof_close(struct sr_audit_proof *proof)
+{
+    strongroom__v1__audit_proof__free_unpacked(proof->said, NULL);
+    proof->said = NULL;
+}
+
+bool sr_audit_proof_is_by(const struct sr_audit_proof *proof, const char *fingerprint)
+{
+    const uint8_t *key = proof->signer;
+    for (size_t i = proof->said->n_former_keys; !sr_fingerprint_matches(fingerprint, key); i--) {
+        const Strongroom__FormerKey *former = i > 0 ? proof->said->former_keys[i - 1] : NULL;
+        if (former == NULL || former->public_key.len != SR_SIGNING_BYTES ||
+            former->signature.len != SR_SIGNATURE_BYTES ||
+            !sr_succession_holds(former->public_key.data, former->signature.data, key)) {
+            return false;
+        }
+        key = former->public_key.data;
+    }
+    return true;
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The two signed documents of the audit log (storage/keys/signed.h). A *mark* says up to where the
+ * log was pruned. A *proof* says where a node's copy begins and ends. Any thread.
+ */
+#ifndef SR_STORAGE_AUDIT_PROOF_H
+#define SR_STORAGE_AUDIT_PROOF_H
+
+#include "proto/audit.pb-c.h"
+#include "storage/audit/block.h"
+#include "storage/keys/archive_key.h"
+
+#define SR_AUDIT_LINK_CHARS 88
+#define SR_AUDIT_LINKS_MAX  65 /* of a proof */
+
+/* Write "NUMBER:HASH". Returns @out. */
+const char *sr_audit_link_text(const struct sr_audit_link *link, char out[SR_AUDIT_LINK_CHARS]);
+/* Read such a text. False: it is none. */
+bool sr_audit_link_parse(const char *text, struct sr_audit_link *ret);
+
+struct sr_audit_mark {
+    struct sr_audit_link base;
+    uint8_t signer[SR_SIGNING_BYTES];
+    char detail[256]; /* of the entry "audit.prune" that belongs to it */
+};
+
+/* Append the mark for @base to @out. SR_CRYPTO. */
+int sr_audit_mark_sign(const struct sr_audit_link *base, const uint8_t seed[SR_SIGNING_BYTES],
+                       struct sr_buf *out, struct sr_err *err);
+/* Check the signature of @document. The caller judges the signer. SR_CORRUPT. */
+int sr_audit_mark_open(ProtobufCBinaryData document, struct sr_audit_mark *ret, struct sr_err *err);
+
+struct sr_audit_proof {
+    Strongroom__V1__AuditProof *said;
+    uint8_t signer[SR_SIGNING_BYTES];
+    struct sr_audit_mark mark;                      /* zeros: nothing was pruned */
+    struct sr_audit_link links[SR_AUDIT_LINKS_MAX]; /* said->n_links */
+    struct sr_audit_link head;
+};
+
+/* Append the document of @said to @out. SR_CRYPTO. */
+int sr_audit_proof_sign(const Strongroom__V1__AuditProof *said,
+                        const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
+                        struct sr_err *err);
+/* Check the signatures of @document and of its mark. Close @ret, also after SR_CORRUPT. */
+int sr_audit_proof_open(struct sr_bytes document, struct sr_audit_proof *ret, struct sr_err *err);
+void sr_audit_proof_close(struct sr_audit_proof *proof); /* a zeroed one is fine */
+
+/* Whether the key with @fingerprint has signed @proof, or a line of keys that leads to its signer.
+ */
+bool sr_audit_proof_is_by(const struct sr_audit_proof *proof, const char *fingerprint);
+
+#endif

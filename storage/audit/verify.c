@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The copy that is furthest behind reads the next block. So copies meet at each end of a block.
+ */
+#include "storage/audit/verify.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+static int by_number(const void *a, const void *b)
+{
+    uint64_t left = ((const struct sr_audit_anchor *)a)->link.number;
+    uint64_t right = ((const struct sr_audit_anchor *)b)->link.number;
+    return (left > right) - (left < right);
+}
+
+/* @copy has reached or passed @link, which @whose vouches for. */
+static int meet(const struct sr_audit_copy *copy, const struct sr_audit_link *link,
+                uint64_t confirmed, const char *whose, struct sr_err *err)
+{
+    if (!sr_audit_link_equal(&copy->at, link)) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "at entry %" PRIu64 ": forked: up to there it is another chain than that "
+                          "of %s; they agree up to entry %" PRIu64,
+                          link->number, whose, confirmed);
+    }
+    return SR_OK;
+}
+
+static int meet_anchors(const struct sr_audit_check *check, struct sr_audit_copy *copy,
+                        struct sr_err *err)
+{
+    for (; copy->anchor < check->anchor_count &&
+           check->anchors[copy->anchor].link.number <= copy->at.number;
+         copy->anchor++) {
+        const struct sr_audit_link *link = &check->anchors[copy->anchor].link;
+        if (link->number < copy->proof.mark.base.number) {
+            continue; /* pruned */
+        }
+        if (meet(copy, link, copy->confirmed, "an anchor", err) != SR_OK) {
+            return SR_CORRUPT;
+        }
+        copy->confirmed = link->number;
+    }
+    return SR_OK;
+}
+
+static int meet_proof(struct sr_audit_copy *copy, struct sr_err *err)
+{
+    const struct sr_audit_link *link = &copy->proof.links[copy->link];
+    if (link->number > copy->at.number) {
+        return SR_OK;
+    }
+    uint64_t confirmed = copy->link > 0 ? link[-1].number : copy->proof.mark.base.number;
+    copy->link++;
+    return meet(copy, link, confirmed, "its proof", err);
+}
+
+static int meet_others(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
+                       uint64_t first, struct sr_err *err)
+{
+    for (size_t i = 0; i < check->copy_count; i++) {
+        const struct sr_audit_copy *other = check->copies[i];
+        if (other->at.number >= first && other->at.number <= copy->at.number &&
+            !sr_audit_link_equal(&other->at, &copy->at)) {
+            return sr_err_set(err, SR_CORRUPT,
+                              "at entry %" PRIu64 ": forked: %s has another block there", first,
+                              other->name);
+        }
+    }
+    return SR_OK;
+}
+
+/* Anybody can sign a mark. It counts because the chain names it, and its signer. */
+static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
+{
+    struct sr_audit_copy *copy = arg;
+    copy->has_prune_entry |=
+        sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("audit.prune")) &&
+        sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL], sr_bytes_of(copy->proof.mark.detail));
+}
+
+static int check_ends(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
+                      struct sr_err *err)
+{
+    if (copy->proof.mark.base.number > 0 && !copy->has_prune_entry) {
+        return sr_audit_fault(err, copy->proof.mark.base.number,
+                              "deleted: the log begins after it, and has no entry for its pruning");
+    }
+    for (size_t i = copy->anchor; i < check->anchor_count; i++) {
+        if (check->anchors[i].time_ms < copy->proof.said->time_ms ||
+            check->anchors[i].time_ms == 0 || copy->is_current) {
+            return sr_err_set(err, SR_CORRUPT,
+                              "at entry %" PRIu64
+                              ": truncated: an anchor shows that the log went on to entry %" PRIu64,
+                              copy->at.number + 1, check->anchors[i].link.number);
+        }
+    }
+    return SR_OK;
+}
+
+static int step(const struct sr_audit_check *check, struct sr_audit_copy *copy, struct sr_err *err)
+{
+    struct sr_audit_block block;
+    int status = meet_anchors(check, copy, err); /* those at its base */
+    status = status == SR_OK ? copy->next(copy, &block, err) : status;
+    status = status == SR_OK ? sr_audit_follow(&copy->at, &block, err) : status;
+    status = status == SR_OK ? meet_others(check, copy, block.first, err) : status;
+    status = status == SR_OK ? meet_proof(copy, err) : status;
+    status = status == SR_OK ? meet_anchors(check, copy, err) : status;
+    status = status == SR_OK ? sr_audit_block_each(&block, find_prune_entry, copy, err) : status;
+    if (status == SR_OK && copy == check->copies[0] && check->each != NULL) {
+        status = check->each(check->arg, &block, err);
+    }
+    return status == SR_OK && copy->at.number == copy->proof.head.number
+               ? check_ends(check, copy, err)
+               : status;
+}
+
+static struct sr_audit_copy *furthest_behind(const struct sr_audit_check *check)
+{
+    struct sr_audit_copy *found = NULL;
+    for (size_t i = 0; i < check->copy_count; i++) {
+        struct sr_audit_copy *copy = check->copies[i];
+        if (copy->at.number < copy->proof.head.number &&
+            (found == NULL || copy->at.number < found->at.number)) {
+            found = copy;
+        }
+    }
+    return found;
+}
+
+int sr_audit_verify(const struct sr_audit_check *check, struct sr_err *err)
+{
+    struct sr_audit_copy *copy = NULL;
+    if (check->anchor_count > 0) {
+        qsort(check->anchors, check->anchor_count, sizeof(*check->anchors), by_number);
+    }
+    for (size_t i = 0; i < check->copy_count; i++) {
+        check->copies[i]->at = check->copies[i]->proof.mark.base;
+    }
+    while ((copy = furthest_behind(check)) != NULL) {
+        if (step(check, copy, err) != SR_OK) {
+            return sr_err_prefix(err, "%s", copy->name);
+        }
+    }
+    return SR_OK;
+}

@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes the entries. A command has one unless it is named here as routine. So a change and its
+ * entry are one step, and every node makes the same chain.
+ */
+#include "storage/state/audit_apply.h"
+
+#include <inttypes.h>
+
+#include "storage/audit/keys.h"
+#include "storage/mvcc/audit_table.h"
+#include "storage/mvcc/state_hash.h"
+#include "storage/state/apply_internal.h"
+
+#define EVENT_BLOCK 10 /* in the state hash */
+
+static struct sr_bytes content_of(const struct sr_buf *buf)
+{
+    return (struct sr_bytes){buf->data, buf->size};
+}
+
+static bool has_fact(const struct sr_store *store, unsigned fact)
+{
+    return store->parts[SR_PART_AUDIT] != NULL && store->parts[SR_PART_AUDIT]->facts[fact] != 0;
+}
+
+int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
+{
+    struct sr_applying *applying = store->applying;
+    if (applying->audit.draft.count == 0) {
+        return SR_OK;
+    }
+    struct sr_audit_block block =
+        sr_audit_draft_end(&applying->audit.draft, &store->apply.audit.head);
+    sr_audit_append(store, &block);
+    sr_statehash_begin(applying->hash, store->apply.hash, store->apply.revision);
+    sr_statehash_part(applying->hash, EVENT_BLOCK,
+                      (struct sr_bytes){block.end.hash, SR_AUDIT_HASH_BYTES});
+    return sr_statehash_end(applying->hash, store->apply.hash, err);
+}
+
+/* Keys that one entry cannot hold go into further ones. */
+static int add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err)
+{
+    struct sr_bytes *keys = &entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader rest = sr_reader_of(keys->data, keys->size);
+    int status = SR_OK;
+    entry->revision = (uint64_t)store->apply.revision;
+    for (;;) {
+        *keys = sr_audit_keys_take(&rest, SR_AUDIT_FIELD_BYTES_MAX);
+        if (sr_audit_draft_add(&store->applying->audit.draft, entry)) {
+            status = sr_audit_end_block(store, err);
+        }
+        if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {
+            return status;
+        }
+        entry->fields[SR_AUDIT_OPERATION] = sr_bytes_of("continued");
+    }
+}
+
+/* The state came from a backup or a survivor. That is the first thing that the new cluster says. */
+static int add_restore(struct sr_store *store, uint64_t time_ms, struct sr_err *err)
+{
+    struct sr_audit_description description = {0};
+    uint64_t from = 0;
+    int status = sr_audit_inherit(store, &from, err);
+    sr_audit_detail(&description, "from_cluster", "%016" PRIx64, from);
+    sr_audit_detail(&description, "cluster", "%016" PRIx64, store->options.cluster_id);
+    struct sr_audit_entry entry = {.time_ms = time_ms,
+                                   .fields = {[SR_AUDIT_OPERATION] = sr_bytes_of("restore"),
+                                              [SR_AUDIT_OUTCOME] = sr_bytes_of("ok"),
+                                              [SR_AUDIT_DETAIL] = content_of(&description.detail)}};
+    status = status == SR_OK ? add_entry(store, &entry, err) : status;
+    sr_audit_description_close(&description);
+    return status;
+}
+
+int sr_audit_before(struct sr_store *store, const Strongroom__Command *command, struct sr_err *err)
+{
+    struct sr_auditing *audit = &store->applying->audit;
+    audit->is_on = has_fact(store, SR_AUDIT_ENABLED);
+    audit->is_silent = false;
+    sr_audit_description_clear(&audit->description);
+    return has_fact(store, SR_AUDIT_RESTORED) ? add_restore(store, command->wall_ms, err) : SR_OK;
+}
+
+/* An entry for an incremental backup would make the next one due. Only full ones date an entry of
+ * the catalogue. */
+static bool is_routine_backup(const Strongroom__OffsiteChange *change)
+{
+    switch (change->change_case) {
+    case STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE:
+        return !change->complete->dates_entry;
+    case STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM:
+    case STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW:
+    case STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL:
+    case STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* What nodes do all day by themselves. A failed login has a note, which knows the client. */
+static bool is_routine(const Strongroom__Command *command, bool has_keys)
+{
+    switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_CLUSTER:
+        return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    case STRONGROOM__COMMAND__OPERATION_OFFSITE:
+        return is_routine_backup(command->offsite);
+    case STRONGROOM__COMMAND__OPERATION_LEASE:
+        return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE && !has_keys;
+    case STRONGROOM__COMMAND__OPERATION_AUTH:
+        return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES ||
+               command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
+    default:
+        return false;
+    }
+}
+
+static void take_note(const Strongroom__V1__AuditNote *note, struct sr_bytes *fields)
+{
+    fields[SR_AUDIT_OPERATION] = sr_bytes_of(note->operation);
+    fields[SR_AUDIT_USER] = sr_bytes_of(note->user);
+    fields[SR_AUDIT_OUTCOME] = sr_bytes_of(note->outcome);
+    fields[SR_AUDIT_DETAIL] = (struct sr_bytes){note->detail.data, note->detail.len};
+    fields[SR_AUDIT_KEYS] = (struct sr_bytes){note->keys.data, note->keys.len};
+}
+
+static void take_command(struct sr_audit_description *description,
+                         const Strongroom__Command *command, enum sr_api_error error,
+                         struct sr_bytes *fields)
+{
+    const ProtobufCMessage *operation = sr_audit_describe_choice(description, &command->base);
+    bool has_path = command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
+                    (error == SR_API_NONE || description->keys.size > 0);
+    if (operation != NULL) {
+        (void)sr_audit_describe_choice(description, operation);
+    }
+    if (operation != NULL && !has_path && description->detail.size == 0) {
+        sr_audit_describe(description, operation);
+    }
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
+        command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN) {
+        fields[SR_AUDIT_USER] = sr_bytes_of(command->auth->login->user);
+    } else if (command->user != NULL) {
+        fields[SR_AUDIT_USER] = sr_bytes_of(command->user->user);
+    }
+    fields[SR_AUDIT_OPERATION] = content_of(&description->operation);
+    fields[SR_AUDIT_OUTCOME] = sr_bytes_of(sr_audit_outcome(error));
+    fields[SR_AUDIT_DETAIL] = content_of(&description->detail);
+    fields[SR_AUDIT_KEYS] = content_of(&description->keys);
+}
+
+int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
+                   enum sr_api_error error, struct sr_err *err)
+{
+    struct sr_auditing *audit = &store->applying->audit;
+    if ((!audit->is_on && !has_fact(store, SR_AUDIT_ENABLED)) || audit->is_silent ||
+        is_routine(command, audit->description.keys.size > 0)) {
+        return SR_OK;
+    }
+    /* Only the node that answers finds an answer too large. The command took effect on all. */
+    if (error == SR_API_ANSWER_FORGOTTEN || error == SR_API_RESPONSE_TOO_LARGE) {
+        error = SR_API_NONE;
+    }
+    struct sr_audit_entry entry = {.time_ms = command->wall_ms};
+    struct sr_reader client = sr_reader_of(command->client.data, command->client.len);
+    entry.fields[SR_AUDIT_ACTOR] = sr_bytes_of(command->actor);
+    entry.fields[SR_AUDIT_SERIAL] = sr_read_bytes(&client, sr_read_u8(&client));
+    entry.fields[SR_AUDIT_ADDRESS] = sr_read_bytes(&client, sr_reader_left(&client));
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT &&
+        command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE) {
+        take_note(command->audit->note, entry.fields);
+    } else {
+        take_command(&audit->description, command, error, entry.fields);
+    }
+    return add_entry(store, &entry, err);
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What apply does for the audit log. Only for the apply thread. An error must fail the store.
+ */
+#ifndef SR_STORAGE_STATE_AUDIT_APPLY_H
+#define SR_STORAGE_STATE_AUDIT_APPLY_H
+
+#include "proto/command.h"
+#include "storage/audit/block.h"
+#include "storage/audit/describe.h"
+#include "storage/mvcc/part.h"
+#include "storage/mvcc/store.h"
+
+/* The facts of the part. */
+enum { SR_AUDIT_ENABLED, SR_AUDIT_RESTORED };
+
+/* All zeros at first. */
+struct sr_auditing {
+    bool is_on;     /* before the command */
+    bool is_silent; /* the command gets no entry: it has one already, or changes nothing */
+    struct sr_audit_description description; /* of the command; executing it may add to this */
+    struct sr_audit_draft draft;
+};
+
+/* ---- audit_apply.c ---- */
+
+/* Call these around each command. The second makes its entry. */
+int sr_audit_before(struct sr_store *store, const Strongroom__Command *command, struct sr_err *err);
+int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
+                   enum sr_api_error error, struct sr_err *err);
+
+/* End the block, if one is begun. No block goes beyond an entry of the Raft log. */
+int sr_audit_end_block(struct sr_store *store, struct sr_err *err);
+
+/* ---- audit_record.c ---- */
+
+/* For the part's row. */
+int sr_audit_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err);
+
+/* Execute @change. */
+int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,
+                    enum sr_api_error *ret_error, struct sr_err *err);
+
+/* Make the record this cluster's own. It was that of @ret_cluster_id. */
+int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err);
+
+#endif

@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The record of the audit log, and the commands that change it: the policy, and pruning.
+ */
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/level.h"
+#include "storage/audit/proof.h"
+#include "storage/mvcc/audit_table.h"
+#include "storage/state/apply_internal.h"
+#include "storage/state/audit.h"
+#include "storage/state/backups.h"
+
+/* ---- The record ---- */
+
+static int check_level(const struct sr_store *store, struct sr_err *err)
+{
+    return store->options.feature_level >= SR_FEATURE_LEVEL_AUDIT
+               ? SR_OK
+               : sr_err_set(err, SR_FORMAT,
+                            "the audit log needs feature level %d, but this node acts at level %u",
+                            SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
+}
+
+int sr_audit_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+{
+    Strongroom__V1__AuditRecord *record =
+        strongroom__v1__audit_record__unpack(NULL, part->size, part->packed);
+    bool is_valid = record != NULL && record->epoch > 0 && record->policy != NULL;
+    if (is_valid) {
+        part->epoch = record->epoch;
+        part->facts[SR_AUDIT_ENABLED] = record->policy->enabled != 0;
+        part->facts[SR_AUDIT_RESTORED] = record->cluster_id != store->options.cluster_id;
+    }
+    sr_audit_record_free(record);
+    return is_valid ? check_level(store, err)
+                    : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
+}
+
+static Strongroom__V1__AuditRecord *unpack(const struct sr_part *part)
+{
+    static const uint8_t empty_policy[] = {0x12, 0};
+    Strongroom__V1__AuditRecord *record =
+        part != NULL
+            ? strongroom__v1__audit_record__unpack(NULL, part->size, part->packed)
+            : strongroom__v1__audit_record__unpack(NULL, sizeof(empty_policy), empty_policy);
+    sr_check(record != NULL);
+    return record;
+}
+
+uint64_t sr_store_audit_epoch(const struct sr_store *store)
+{
+    return atomic_load(&store->part_epochs[SR_PART_AUDIT]);
+}
+
+Strongroom__V1__AuditRecord *sr_store_audit(struct sr_store *store)
+{
+    struct sr_part *part = sr_part_published(store, SR_PART_AUDIT);
+    Strongroom__V1__AuditRecord *record = unpack(part);
+    sr_part_unref(part);
+    return record;
+}
+
+void sr_audit_record_free(Strongroom__V1__AuditRecord *record)
+{
+    strongroom__v1__audit_record__free_unpacked(record, NULL);
+}
+
+static int install(struct sr_store *store, Strongroom__V1__AuditRecord next, struct sr_err *err)
+{
+    next.epoch++;
+    next.cluster_id = store->options.cluster_id;
+    uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
+    struct sr_part *part =
+        sr_part_new((struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
+    sr_free(packed);
+    sr_check(sr_audit_part_check(store, part, err) == SR_OK);
+    return sr_part_install(store, store->applying->hash, SR_PART_AUDIT, part, err);
+}
+
+int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err)
+{
+    Strongroom__V1__AuditRecord *record = unpack(store->parts[SR_PART_AUDIT]);
+    *ret_cluster_id = record->cluster_id;
+    int status = install(store, *record, err);
+    sr_audit_record_free(record);
+    return status;
+}
+
+/* ---- The policy ---- */
+
+static bool has_prefix(const Strongroom__V1__AuditPolicy *policy, const char *prefix)
+{
+    for (size_t i = 0; i < policy->n_reads; i++) {
+        if (strncmp(prefix, policy->reads[i], strlen(policy->reads[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
+                              const Strongroom__V1__AuditPolicy *wanted)
+{
+    bool includes = policy->enabled && policy->retention_ms >= wanted->retention_ms;
+    for (size_t i = 0; includes && i < wanted->n_reads; i++) {
+        includes = has_prefix(policy, wanted->reads[i]);
+    }
+    return includes || !wanted->enabled;
+}
+
+void sr_audit_report(struct sr_store *store, const Strongroom__V1__AuditPolicy *wanted)
+{
+    Strongroom__V1__AuditRecord *record = sr_store_audit(store);
+    sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
+    sr_gauge_set(&store->metrics.audit_enabled, record->policy->enabled);
+    sr_gauge_set(&store->metrics.audit_lacking, !sr_audit_policy_includes(record->policy, wanted));
+    sr_audit_record_free(record);
+}
+
+/* Add @more to @policy, which has room for all prefixes that it may have. False: too much. */
+static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__AuditPolicy *more)
+{
+    if (!more->enabled) {
+        return true;
+    }
+    policy->enabled = true;
+    policy->retention_ms =
+        more->retention_ms > policy->retention_ms ? more->retention_ms : policy->retention_ms;
+    for (size_t i = 0; i < more->n_reads; i++) {
+        if (policy->n_reads == SR_AUDIT_POLICY_READS_MAX ||
+            strlen(more->reads[i]) > SR_KEY_BYTES_MAX) {
+            return false;
+        }
+        if (!has_prefix(policy, more->reads[i])) {
+            policy->reads[policy->n_reads++] = more->reads[i];
+        }
+    }
+    return true;
+}
+
+static int set_policy(struct sr_store *store, Strongroom__V1__AuditRecord next,
+                      const Strongroom__V1__AuditPolicy *wanted, bool extends,
+                      enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_auditing *audit = &store->applying->audit;
+    char *reads[SR_AUDIT_POLICY_READS_MAX];
+    Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
+    policy.reads = reads;
+    if ((extends && !merge(&policy, next.policy)) || !merge(&policy, wanted)) {
+        *ret_error = SR_API_REQUEST_TOO_LARGE;
+    }
+    audit->is_silent =
+        *ret_error != SR_API_NONE || (sr_audit_policy_includes(next.policy, &policy) &&
+                                      sr_audit_policy_includes(&policy, next.policy));
+    if (audit->is_silent) {
+        return SR_OK;
+    }
+    if (!policy.enabled) {
+        sr_audit_detail(&audit->description, "enabled", "0");
+    }
+    sr_audit_describe(&audit->description, &policy.base);
+    next.policy = &policy;
+    next.policy_epoch = next.epoch + 1;
+    next.expired = 0; /* it was judged by another retention */
+    return install(store, next, err);
+}
+
+/* ---- Pruning ---- */
+
+static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNING_BYTES])
+{
+    const struct sr_part *part = store->parts[SR_PART_BACKUPS];
+    Strongroom__OffsiteRecord *record =
+        part == NULL ? NULL : strongroom__offsite_record__unpack(NULL, part->size, part->packed);
+    bool is = record != NULL &&
+              sr_bytes_equal((struct sr_bytes){record->public_key.data, record->public_key.len},
+                             (struct sr_bytes){key, SR_SIGNING_BYTES});
+    strongroom__offsite_record__free_unpacked(record, NULL);
+    return is;
+}
+
+static bool is_alone(const struct sr_store *store)
+{
+    const struct sr_part *part = store->parts[SR_PART_CLUSTER];
+    Strongroom__ClusterRecord *record =
+        part == NULL ? NULL : strongroom__cluster_record__unpack(NULL, part->size, part->packed);
+    bool is = record != NULL && record->n_members == 1;
+    strongroom__cluster_record__free_unpacked(record, NULL);
+    return is;
+}
+
+static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link, bool *ret,
+                       struct sr_err *err)
+{
+    struct sr_view *view = sr_writer_view(store);
+    if (view->broken != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    int status = sr_audit_seek(&cursor, link->number, err);
+    *ret = status == SR_OK && sr_audit_link_equal(&cursor.at, link);
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+/* One wrong clock must not wipe out the log. So the first member only says what has expired, and a
+ * second one prunes. */
+static int prune(struct sr_store *store, Strongroom__V1__AuditRecord next,
+                 const Strongroom__V1__AuditPrune *wanted, struct sr_err *err)
+{
+    struct sr_auditing *audit = &store->applying->audit;
+    struct sr_audit_mark mark;
+    bool is_valid = next.policy->enabled && sr_audit_mark_open(wanted->mark, &mark, err) == SR_OK &&
+                    is_our_key(store, mark.signer) &&
+                    mark.base.number > store->apply.audit.base.number;
+    int status = is_valid ? is_on_chain(store, &mark.base, &is_valid, err) : SR_OK;
+    audit->is_silent = true;
+    if (status != SR_OK || !is_valid) {
+        return status;
+    }
+    if (is_alone(store) ||
+        (mark.base.number <= next.expired && wanted->member_id != next.expired_by)) {
+        audit->is_silent = false;
+        sr_buf_append(&audit->description.detail, mark.detail, strlen(mark.detail));
+        store->apply.audit.base = mark.base;
+        next.mark = wanted->mark;
+        next.expired = 0;
+    } else {
+        next.expired = mark.base.number;
+        next.expired_by = wanted->member_id;
+    }
+    return install(store, next, err);
+}
+
+int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,
+                    enum sr_api_error *ret_error, struct sr_err *err)
+{
+    int status = check_level(store, err);
+    if (status != SR_OK || change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE) {
+        return status;
+    }
+    Strongroom__V1__AuditRecord *record = unpack(store->parts[SR_PART_AUDIT]);
+    if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
+        status = prune(store, *record, change->prune, err);
+    } else {
+        bool extends = change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
+        status = set_policy(store, *record, extends ? change->extend : change->adopt, extends,
+                            ret_error, err);
+    }
+    sr_audit_record_free(record);
+    return status;
+}

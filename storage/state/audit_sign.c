@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes proofs and marks from what this node has, with the key that signs backups.
+ */
+#include <string.h>
+
+#include "storage/audit/proof.h"
+#include "storage/mvcc/audit_table.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/audit.h"
+#include "storage/state/backups.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+/* One flush deletes what one mark prunes. */
+#define PRUNED_BLOCKS_MAX 20000
+
+/* ---- Proofs ---- */
+
+struct draft {
+    Strongroom__V1__AuditProof said;
+    struct sr_audit_link found[SR_AUDIT_LINKS_MAX];
+    Strongroom__V1__AuditLink links[SR_AUDIT_LINKS_MAX];
+    Strongroom__V1__AuditLink *link_list[SR_AUDIT_LINKS_MAX];
+    Strongroom__FormerKey former[SR_BACKUP_FORMER_MAX];
+    Strongroom__FormerKey *former_list[SR_BACKUP_FORMER_MAX];
+};
+
+/* The head alone shows that a chain was written anew. Links at even distances show from where. */
+static int add_links(struct draft *draft, struct sr_view *view, struct sr_err *err)
+{
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    uint64_t last = cursor.span.base.number;
+    uint64_t step = (cursor.span.head.number - last) / SR_AUDIT_LINKS_MAX + 1;
+    int status = SR_OK;
+    draft->said.links = draft->link_list;
+    for (uint64_t i = 1; status == SR_OK && i <= SR_AUDIT_LINKS_MAX; i++) {
+        status = sr_audit_seek(&cursor, cursor.span.base.number + i * step, err);
+        if (status == SR_OK && cursor.at.number > last) {
+            size_t at = draft->said.n_links++;
+            last = cursor.at.number;
+            draft->found[at] = cursor.at;
+            strongroom__v1__audit_link__init(&draft->links[at]);
+            draft->links[at].number = last;
+            draft->links[at].hash =
+                (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, draft->found[at].hash};
+            draft->link_list[at] = &draft->links[at];
+        }
+    }
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+static int sign_proof(struct sr_store *store, struct draft *draft, struct sr_buf *out,
+                      struct sr_err *err)
+{
+    struct sr_archive_secret *secret = NULL;
+    Strongroom__OffsiteRecord *record = NULL;
+    int status = sr_store_archive_secret(store, &secret, err);
+    status = status == SR_OK ? sr_store_backups(store, &record, err) : status;
+    draft->said.former_keys = draft->former_list;
+    for (size_t i = 0;
+         status == SR_OK && i < record->n_former &&
+         memcmp(record->former[i]->public_key.data, secret->public_key, SR_SIGNING_BYTES) != 0;
+         i++) {
+        strongroom__former_key__init(&draft->former[i]);
+        draft->former[i].public_key = record->former[i]->public_key;
+        draft->former[i].signature = record->former[i]->signature;
+        draft->former_list[draft->said.n_former_keys++] = &draft->former[i];
+    }
+    status = status == SR_OK ? sr_audit_proof_sign(&draft->said, secret->signing_seed, out, err)
+                             : status;
+    strongroom__offsite_record__free_unpacked(record, NULL);
+    sr_archive_secret_free(secret);
+    return status;
+}
+
+int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err)
+{
+    struct draft draft = {.said = STRONGROOM__V1__AUDIT_PROOF__INIT};
+    Strongroom__V1__AuditRecord *record = sr_store_audit(store);
+    struct sr_view *view = NULL;
+    int status = sr_view_open(store, &view, err);
+    if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
+        status = sr_err_set(err, SR_REFUSED, "the audit record has just changed");
+    }
+    status = status == SR_OK ? add_links(&draft, view, err) : status;
+    sr_view_close(view);
+    if (status == SR_OK && draft.said.n_links > 0) {
+        draft.said.cluster_id = store->options.cluster_id;
+        draft.said.member_id = store->options.member_id;
+        draft.said.time_ms = now_ms;
+        draft.said.mark = record->mark;
+        status = sign_proof(store, &draft, out, err);
+    }
+    sr_audit_record_free(record);
+    return sr_audit_judge(store, status, err);
+}
+
+/* ---- Marks ---- */
+
+static void keep_newest(void *arg, const struct sr_audit_entry *entry)
+{
+    uint64_t *newest_ms = arg;
+    *newest_ms = entry->time_ms > *newest_ms ? entry->time_ms : *newest_ms;
+}
+
+/* Pruning is an entry itself. So it waits until the first block is overdue by @slack_ms. */
+static int find_expired(struct sr_view *view, uint64_t before_ms, uint64_t slack_ms,
+                        uint64_t until_max, struct sr_audit_link *ret, struct sr_err *err)
+{
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    struct sr_audit_block block;
+    int status = SR_OK;
+    for (size_t i = 0; i < PRUNED_BLOCKS_MAX && cursor.at.number < cursor.span.head.number; i++) {
+        uint64_t newest_ms = 0;
+        status = sr_audit_next(&cursor, &block, err);
+        status =
+            status == SR_OK ? sr_audit_block_each(&block, keep_newest, &newest_ms, err) : status;
+        if (status != SR_OK || block.end.number > until_max ||
+            newest_ms >= before_ms - (i == 0 ? slack_ms : 0)) {
+            break;
+        }
+        *ret = block.end;
+    }
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+                          uint64_t until_max, struct sr_buf *out, struct sr_err *err)
+{
+    uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
+    struct sr_archive_secret *secret = NULL;
+    struct sr_audit_link base = {0};
+    struct sr_view *view = NULL;
+    if (now_ms <= retention_ms || now_ms - retention_ms <= slack_ms) {
+        return SR_OK;
+    }
+    int status = sr_view_open(store, &view, err);
+    status = status == SR_OK
+                 ? find_expired(view, now_ms - retention_ms, slack_ms, until_max, &base, err)
+                 : status;
+    sr_view_close(view);
+    if (status == SR_OK && base.number > 0) {
+        status = sr_store_archive_secret(store, &secret, err);
+        status =
+            status == SR_OK ? sr_audit_mark_sign(&base, secret->signing_seed, out, err) : status;
+    }
+    sr_archive_secret_free(secret);
+    return sr_audit_judge(store, status, err);
+}
