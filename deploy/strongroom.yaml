@@ -188,6 +188,16 @@ storage:
   # From the end of one pass to the beginning of the next, 100 ms to a year.
   scrub_interval_ms: 86400000
 
+# Who did what (docs/operations/audit.md). The cluster records all that any of its nodes asks for here. To
+# record less, change every file and run `strongroom audit adopt`.
+audit:
+  # Every write, login, refusal and act of administration. `strongroom init` writes true.
+  enabled: false
+  # Also reads of the keys that begin with one of these, at most 64; "" is all. Such a read costs a commit.
+  reads: []
+  # How long entries are kept: six years.
+  retention_ms: 189388800000
+
 # How users log in, once authentication is on (docs/operations/users.md). All nodes follow the rules
 # of the one that leads: give all of them the same values.
 login:

@@ -3,6 +3,9 @@
  * The life of a call. A loop keeps calls that are over, with their buffers, and uses them again. So
  * a steady load of small requests allocates no memory.
  */
+#include <stdio.h>
+#include <string.h>
+
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -174,6 +177,7 @@ void rpc_note_client(struct rpc_connection *connection, const struct sr_stream *
     const char *address = sr_stream_peer_address(stream);
     size_t size = serial.size < SR_SERIAL_BYTES_MAX ? serial.size : SR_SERIAL_BYTES_MAX;
     size_t address_size = strnlen(address, SR_CLIENT_BYTES_MAX - 1 - size);
+    snprintf(connection->actor, sizeof(connection->actor), "%s", sr_stream_peer_name(stream));
     connection->client[0] = (uint8_t)size;
     memcpy(connection->client + 1, serial.data, size);
     memcpy(connection->client + 1 + size, address, address_size);

@@ -151,7 +151,6 @@ static void on_open(void *arg, struct sr_stream *stream)
         rpc_connection_refuse(connection, "the common name of its certificate is too long");
         return;
     }
-    snprintf(connection->actor, sizeof(connection->actor), "%s", name);
     rpc_note_client(connection, stream);
     if (sr_stream_speaks(stream, "h2")) {
         rpc_protocol_begin(connection, true);

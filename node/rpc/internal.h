@@ -336,7 +336,7 @@ struct sr_rpc {
     struct rpc_loop loops[RPC_LOOPS_MAX];
 };
 
-/* call.c: keep what the calls of @connection tell the audit of its client. */
+/* call.c: keep what the calls of @connection tell of its client. */
 void rpc_note_client(struct rpc_connection *connection, const struct sr_stream *stream);
 
 #endif

@@ -59,6 +59,10 @@ add_executable(fuzz_staged fuzz_staged.c scratch.c)
 target_link_libraries(fuzz_staged PRIVATE sr_archive)
 target_link_options(fuzz_staged PRIVATE -fsanitize=fuzzer)
 
+add_executable(fuzz_audit fuzz_audit.c)
+target_link_libraries(fuzz_audit PRIVATE sr_audit)
+target_link_options(fuzz_audit PRIVATE -fsanitize=fuzzer)
+
 add_executable(fuzz_s3 fuzz_s3.c)
 target_link_libraries(fuzz_s3 PRIVATE sr_target)
 target_link_options(fuzz_s3 PRIVATE -fsanitize=fuzzer)

@@ -1,4 +1,6 @@
 strongroom_test(apply test_apply.c sr_archive)
+strongroom_test(audit test_audit.c sr_archive)
+strongroom_test(audit_tampering test_audit_tampering.c sr_archive)
 strongroom_test(lease test_lease.c sr_archive)
 strongroom_test(range test_range.c sr_archive)
 strongroom_test(txn test_txn.c sr_archive)

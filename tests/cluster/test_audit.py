@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What gets an entry in the audit log, and what is refused for want of one."""
+
+import base64
+import json
+import subprocess
+import urllib.request
+
+import grpc
+import messages as m
+import pytest
+from audited import configure, search, status, verify, wait_on
+from cluster import PATIENCE_S, Cluster, wait_for
+from command import Command, told
+from search import in_directory
+
+
+@pytest.fixture(scope="module")
+def audited(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("audited"), 1)
+    configure(cluster.nodes)
+    try:
+        cluster.start()
+        wait_on(cluster)
+        yield cluster
+    finally:
+        cluster.close()
+
+
+def call(channel, method, *requests):
+    """The packed answers."""
+    path = f"/{method}" if "." in method else f"/etcdserverpb.{method}"
+    return channel.stream_stream(path)((one.SerializeToString() for one in requests), timeout=PATIENCE_S)
+
+
+def ask(cluster, method, request):
+    with cluster.nodes[0].channel() as channel:
+        return next(call(channel, method, request))
+
+
+def has(directory, needle):
+    return in_directory(directory, {"it": needle})
+
+
+def watching(key, **more):
+    return m.WatchRequest(create_request=m.WatchCreateRequest(key=key, **more))
+
+
+def after(cluster, last, *words):
+    return [entry for entry in search(cluster, *words) if entry["entry"] > last and entry["operation"] != "audit.read"]
+
+
+def test_an_entry_says_who_what_and_when(audited, tmp_path):
+    revision = audited.etcdctl_json("put", "person/ann-smith", "a-diagnosis")["header"]["revision"]
+    entry, = search(audited, "--key", "person/ann-smith")
+    serial = subprocess.check_output(["openssl", "x509", "-noout", "-serial", "-in", audited.pki.path("app.crt")], text=True)
+    assert entry.items() >= {"operation": "put", "certificate": "app", "serial": serial.strip()[7:], "outcome": "ok",
+                             "revision": revision, "keys": [{"use": "put", "key": "person/ann-smith"}]}.items()
+    assert entry["address"].startswith("127.0.0.1:")
+    assert entry in search(audited, "--user", "app", "--since", entry["time"], "--until", entry["time"])
+    for other in (("--user", "bob"), ("--key", "person/ann"), ("--prefix", "person/b"), ("--refused",),
+                  ("--since", "2200-01-01T00:00:00Z"), ("--until", "2000-01-01T00:00:00Z")):
+        assert entry not in search(audited, *other)
+    audited.strongroom("audit", "export", tmp_path / "export")
+    assert has(tmp_path, b"ann-smith") and not has(tmp_path, b"a-diagnosis")
+    node = audited.nodes[0]
+    assert node.stop() == 0
+    assert not has(node.dir, b"ann-smith")
+    audited.start()
+
+
+def test_every_way_of_reading_has_an_entry(audited):
+    lease = m.LeaseGrantResponse.FromString(ask(audited, "Lease/LeaseGrant", m.LeaseGrantRequest(TTL=600))).ID
+    ask(audited, "v3electionpb.Election/Campaign", m.CampaignRequest(name=b"person/e", lease=lease))
+    one = m.RangeRequest(key=b"person/1")
+    for method, request, operation in (
+            ("KV/Range", one, "range"),
+            ("KV/Range", m.RangeRequest(key=b"a", range_end=b"\0", serializable=True), "range"),
+            ("KV/Range", m.RangeRequest(key=b"a", range_end=b"person/"), None),
+            ("KV/Range", m.RangeRequest(key=b"person0"), None),
+            ("KV/RangeStream", one, "range_stream"),
+            ("KV/Txn", m.TxnRequest(failure=[m.RequestOp(request_range=one)]), "txn"),
+            ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")]), "txn"),
+            ("Watch/Watch", watching(b"person/1"), "watch"),
+            ("Watch/Watch", watching(b"other"), None),
+            ("Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=lease, keys=True), "lease.lease_time_to_live"),
+            ("Maintenance/Snapshot", m.SnapshotRequest(), "maintenance.snapshot"),
+            ("v3electionpb.Election/Leader", m.LeaderRequest(name=b"person/e"), "range"),
+            ("v3electionpb.Election/Observe", m.LeaderRequest(name=b"person/e"), "range")):
+        last = status(audited)["log"]["last"]
+        ask(audited, method, request)
+        found = [(entry["operation"], entry["outcome"], bool(entry["address"])) for entry in after(audited, last)]
+        assert found[:1] == ([(operation, "admitted", True)] if operation else []), method
+
+    last = status(audited)["log"]["last"]
+    body = json.dumps({"key": base64.b64encode(b"person/w0").decode()}).encode()
+    urllib.request.urlopen(f"{audited.endpoints()}/v3/kv/range", body, context=audited.tls_context(alpn=None)).close()
+    with audited.nodes[0].channel() as channel:
+        answers = call(channel, "Watch/Watch", *(watching(b"person/w%d" % i) for i in (1, 2, 3)))
+        assert [m.WatchResponse.FromString(next(answers)).watch_id for _ in range(3)] == [0, 1, 2]
+    assert [entry["keys"][0]["key"][-1] for entry in after(audited, last, "--prefix", "person/w")] == list("0123")
+
+
+def test_logins_and_refusals(audited, tmp_path):
+    last = status(audited)["log"]["last"]
+    for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
+                  "user grant-role app root", "user add ann:right-horse", "role add nurse",
+                  "role grant-permission nurse read person/7", "user grant-role ann nurse", "auth enable"):
+        audited.etcdctl(*words.split())
+    for _ in range(3):  # also from the memory of logins
+        ask(audited, "Auth/Authenticate", m.AuthenticateRequest(name="ann", password="right-horse"))
+    for name in ("ann", "typed-horse"):
+        with pytest.raises(grpc.RpcError):
+            ask(audited, "Auth/Authenticate", m.AuthenticateRequest(name=name, password="wrong-horse"))
+    assert [(entry["user"], entry["outcome"] == "AUTHENTICATION_FAILED") for entry in
+            after(audited, last, "--operation", "auth.login")] == [("ann", False)] * 3 + [("ann", True), ("", True)]
+    for words in ("get person/7", "get person/8", "put person/7 x", "watch person/8", "user add eve:new-horse"):
+        audited.etcdctl("--user", "ann:right-horse", *words.split(), check=False)
+    Command(audited).fails(1, "audit", "search", "--login", "ann", STRONGROOM_PASSWORD="right-horse")
+    assert {(entry["operation"], entry["outcome"], *(key["key"] for key in entry["keys"]))
+            for entry in search(audited, "--user", "ann") if entry["operation"] != "auth.login"} == {
+        ("range", "admitted", "person/7"), ("range", "PERMISSION_DENIED", "person/8"),
+        ("put", "PERMISSION_DENIED", "person/7"), ("watch", "PERMISSION_DENIED", "person/8"),
+        ("auth.user_add", "PERMISSION_DENIED"), ("audit.status", "PERMISSION_DENIED")}
+    granted, = search(audited, "--operation", "auth.role_grant", "--key", "person/7")
+    assert granted["detail"] == 'name="nurse" permType=READ'
+    assert search(audited, "--operation", "auth.user_add")[2]["detail"] == 'name="ann"'
+    audited.strongroom("audit", "export", tmp_path / "export")
+    assert has(tmp_path, b"nurse") and not has(tmp_path, b"horse")
+    audited.etcdctl("auth", "disable")
+
+
+def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
+    audited.pki.client("flood")
+    for client, count in (("flood", 400), ("app", 1), ("app", 1)):
+        with audited.channel(audited.nodes[0].client_port, client) as channel:
+            for _ in range(count):
+                with pytest.raises(grpc.RpcError):
+                    channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=PATIENCE_S)
+    assert audited.nodes[0].stop() == 0  # which writes the count
+    audited.start()
+    recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
+    counts = search(audited, "--user", "flood", "--operation", "audit.left_out")
+    assert 200 <= recorded < 250
+    assert recorded + sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts) == 400
+    assert len(search(audited, "--user", "app", "--operation", "delete_range", "--refused")) == 2
+
+
+def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
+    node = audited.nodes[0]
+    assert node.stop() == 0
+    audited.storage = {"disk_reserve_bytes": 1 << 40}
+    configure([node], retention_ms=1000)
+    audited.start()
+    wait_for(lambda: "NOSPACE" in audited.etcdctl("alarm", "list").stdout, "the alarm")
+    with pytest.raises(grpc.RpcError, match="space exceeded"):
+        ask(audited, "KV/Range", m.RangeRequest(key=b"person/1"))
+    assert "space exceeded" in m.WatchResponse.FromString(ask(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
+    audited.etcdctl("del", "person/ann-smith")
+    audited.etcdctl("compact", str(audited.revision()))
+    assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
+    audited.strongroom("audit", "adopt")
+    wait_for(lambda: status(audited)["log"]["first"] > 1, "pruning")
+
+
+def test_files_that_disagree_and_pruning(cluster, tmp_path):
+    first, second, third = cluster.nodes
+
+    def restart(node, **section):
+        assert node.stop() == 0
+        node.audit = section
+        node.write_config()
+        node.start()
+        cluster.wait_ready()
+
+    assert "audit.enabled" in Command(cluster).fails(1, "audit", "verify")
+    with first.channel() as channel:
+        unrecorded = call(channel, "Watch/Watch", watching(b"a/1"))
+        next(unrecorded)
+        restart(second, enabled=True, reads=["a/"])
+        with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+            next(unrecorded)
+    restart(third, enabled=True, reads=["b/"], retention_ms=2000)
+    wait_for(lambda: status(cluster)["policy"]["reads"] == ["a/", "b/"], "both prefixes")
+    restart(second)
+    assert status(cluster)["policy"] == {"enabled": True, "reads": ["a/", "b/"], "retention_ms": 2192 * 86400000}
+    assert len(search(cluster, "--operation", "audit.extend")) == 2
+
+    assert told(cluster, "audit", "adopt", nodes=[third])[0]["policy"]["reads"] == ["b/"]
+    wait_for(lambda: status(cluster)["log"]["first"] > 1, "pruning")
+    restart(third)
+    cluster.strongroom("audit", "adopt")
+    cluster.put("b/1", "no entry")
+    assert search(cluster)[-1].items() >= {"operation": "audit.adopt", "certificate": "app", "detail": "enabled=0"}.items()
+    signer = verify(cluster)[2]["signed_by"]
+    cluster.strongroom("audit", "export", tmp_path / "export")
+    assert verify(cluster, tmp_path / "export", "--signed-by", signer)[0]["first"] > 1

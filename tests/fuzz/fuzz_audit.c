@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The input is read as an export of the audit log, as a block, and as a proof that is signed well.
+ */
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/audit/export.h"
+#include "storage/audit/keys.h"
+#include "storage/keys/signed.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void search(void *arg, const struct sr_audit_entry *entry)
+{
+    (void)arg;
+    (void)sr_audit_keys_touch(entry->fields[SR_AUDIT_KEYS], sr_bytes_of("person/"), true);
+}
+
+static void read_export(struct sr_bytes input)
+{
+    struct sr_audit_export export;
+    struct sr_audit_copy *copy = &export.copy;
+    struct sr_err err;
+    void *bytes = sr_memdup(input.data, input.size);
+    if (sr_audit_export_open(fmemopen(bytes, input.size, "r"), "input", &export, &err) == SR_OK) {
+        (void)sr_audit_verify(&(struct sr_audit_check){.copies = &copy, .copy_count = 1}, &err);
+    }
+    sr_audit_export_close(&export);
+    sr_free(bytes);
+}
+
+static void read_proof(struct sr_bytes payload)
+{
+    static const uint8_t seed[SR_SIGNING_BYTES] = {1};
+    struct sr_buf document = {0};
+    struct sr_audit_proof proof;
+    struct sr_err err;
+    sr_check(sr_signed_pack("strongroom audit proof", seed, payload, &document, &err) == SR_OK);
+    if (sr_audit_proof_open((struct sr_bytes){document.data, document.size}, &proof, &err) ==
+        SR_OK) {
+        sr_check(!sr_audit_proof_is_by(&proof, "nobody"));
+    }
+    sr_audit_proof_close(&proof);
+    sr_buf_close(&document);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct sr_bytes input = {data, size};
+    struct sr_audit_block block;
+    if (sr_audit_block_open(input, &block)) {
+        (void)sr_audit_block_each(&block, search, NULL, NULL);
+    }
+    if (size > 0) {
+        (data[0] == 0 ? read_export : read_proof)(input);
+    }
+    return 0;
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Commands for the audit log, and its blocks.
+ */
+#ifndef SR_TESTS_UNIT_STORAGE_AUDIT_COMMANDS_H
+#define SR_TESTS_UNIT_STORAGE_AUDIT_COMMANDS_H
+
+#include "storage/audit/export.h"
+#include "storage/audit/keys.h"
+#include "storage/mvcc/audit_table.h"
+#include "storage/state/audit.h"
+#include "tests/unit/storage/backup_commands.h"
+
+static inline Strongroom__Command *audit_command(Strongroom__V1__AuditChange__ChangeCase kind)
+{
+    Strongroom__Command *command = command_new();
+    command->operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
+    command->audit = commands_alloc(sizeof(*command->audit));
+    strongroom__v1__audit_change__init(command->audit);
+    command->audit->change_case = kind;
+    return command;
+}
+
+static inline Strongroom__Command *audit_on(void)
+{
+    Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND);
+    command->audit->extend = commands_alloc(sizeof(*command->audit->extend));
+    strongroom__v1__audit_policy__init(command->audit->extend);
+    command->audit->extend->enabled = true;
+    return command;
+}
+
+/* All blocks after entry @after, packed. The caller closes them. */
+static inline struct sr_buf audit_blocks(struct sr_store *store, uint64_t after)
+{
+    struct sr_buf all = {0};
+    struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    fixture_ok(sr_view_open(store, &view, &err), &err);
+    while (after < view->state.audit.head.number) {
+        struct sr_buf page = {0};
+        fixture_ok(sr_audit_read(view, NULL, &after, &page, &err), &err);
+        sr_buf_append(&all, page.data, page.size);
+        sr_buf_close(&page);
+    }
+    sr_view_close(view);
+    return all;
+}
+
+#endif

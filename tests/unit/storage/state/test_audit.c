@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What apply puts into the audit log, its pruning, and its way through a snapshot.
+ */
+#include "storage/snapshot/snapshot.h"
+#include "storage/state/backups.h"
+#include "tests/unit/storage/audit_commands.h"
+
+static void add_word(struct sr_buf *text, struct sr_bytes word)
+{
+    sr_buf_append(text, word.data, word.size);
+    sr_buf_append(text, " ", word.size > 0);
+}
+
+static void add_line(void *text, const struct sr_audit_entry *entry)
+{
+    struct sr_reader keys =
+        sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
+    struct sr_audit_key key;
+    add_word(text, entry->fields[SR_AUDIT_OPERATION]);
+    add_word(text, entry->fields[SR_AUDIT_OUTCOME]);
+    add_word(text, entry->fields[SR_AUDIT_DETAIL]);
+    while (sr_audit_keys_next(&keys, &key)) {
+        sr_buf_append(text, (char[]){(char)key.use, ':'}, 2);
+        add_word(text, key.begin);
+        add_word(text, key.end);
+    }
+}
+
+/* The entries that @command makes. */
+static const char *entries_of(struct fixture *fixture, const Strongroom__Command *command)
+{
+    uint64_t before = sr_store_audit_span(fixture->store).head.number;
+    (void)apply(fixture, command);
+    struct sr_buf blocks = audit_blocks(fixture->store, before);
+    struct sr_reader reader = sr_reader_of(blocks.data, blocks.size);
+    struct sr_buf text = {0};
+    struct sr_audit_block block;
+    while (sr_audit_block_read(&reader, &block)) {
+        assert_int_equal(sr_audit_block_each(&block, add_line, &text, NULL), SR_OK);
+    }
+    sr_buf_append_u8(&text, 0);
+    const char *kept = text_of((char *)text.data);
+    sr_buf_close(&text);
+    sr_buf_close(&blocks);
+    return kept;
+}
+
+#define assert_entries(command, text) assert_string_equal(entries_of(*state, command), text)
+
+/* These texts are hashed. If one changes, old and new nodes diverge. */
+static void each_command_has_its_entry(void **state)
+{
+    assert_entries(put_text("a", "secret"), "");
+    assert_entries(audit_on(), "audit.extend ok enabled=1 ");
+    assert_entries(audit_on(), "");
+    assert_entries(with_id(put_text("a", "secret"), 1), "put ok p:a ");
+    assert_entries(with_id(put_text("a", "secret"), 1), "");
+    assert_entries(under(put_text("a", "secret"), 9), "put LEASE_NOT_FOUND p:a ");
+    Etcdserverpb__TxnRequest *request = when(txn_request(), compare_value("a", 0, "other"));
+    then(request, op_put(put_request("not-this", "secret")));
+    otherwise(request, op_txn(then(txn_request(), op_range(range_request("b", "c")))));
+    assert_entries(txn(request), "txn ok c:a r:b c ");
+    Strongroom__Command *with_previous = del(delete_request("a", "b"));
+    with_previous->delete_range->prev_kv = true;
+    assert_entries(with_previous, "delete_range ok r:a b d:a b ");
+    assert_entries(grant(26, 60), "lease.grant ok TTL=60 ID=1a ");
+    applied(*state, under(put_text("l", ""), 26));
+    assert_entries(expire(26, 1, COMMANDS_TERM), "lease.expire ok id=1a number=1 term=5 d:l ");
+    assert_entries(expire(26, 1, COMMANDS_TERM), "");
+    assert_entries(init_offsite(7), "offsite.init ok ");
+    applied(*state, init_voters(3));
+    assert_entries(check_replicas(), "");
+    Strongroom__Command *removal = remove_member(3);
+    removal->cluster->forced = true;
+    assert_entries(removal, "cluster.remove ok forced=1 remove=3 ");
+}
+
+static Strongroom__Command *put_long(unsigned number)
+{
+    char key[401];
+    (void)snprintf(key, sizeof(key), "%0400u", number);
+    return put_text(key, "");
+}
+
+static void no_key_of_a_large_lease_is_left_out(void **state)
+{
+    size_t count = 0;
+    applied(*state, audit_on());
+    applied(*state, grant(1, 60));
+    for (unsigned i = 0; i < 200; i++) {
+        applied(*state, under(put_long(i), 1));
+    }
+    const char *text = entries_of(*state, revoke_lease(1));
+    assert_non_null(strstr(text, "continued ok"));
+    for (; *text != 0; text++) {
+        count += *text == ':';
+    }
+    assert_int_equal(count, 200);
+}
+
+static Strongroom__Command *pruning(struct sr_buf *mark, uint64_t member_id)
+{
+    Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE);
+    Strongroom__V1__AuditPrune *wanted = commands_alloc(sizeof(*wanted));
+    strongroom__v1__audit_prune__init(wanted);
+    wanted->mark = (ProtobufCBinaryData){
+        mark->size, memcpy(commands_alloc(mark->size), mark->data, mark->size)};
+    wanted->member_id = member_id;
+    command->audit->prune = wanted;
+    sr_buf_close(mark);
+    return command;
+}
+
+/* A member prunes by its clock. Returns the base. */
+static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t now_ms)
+{
+    struct sr_buf mark = {0};
+    struct sr_err err = {0};
+    fixture_ok(sr_audit_mark_expired(fixture->store, now_ms, 1000, UINT64_MAX, &mark, &err), &err);
+    applied(fixture, pruning(&mark, member_id));
+    return sr_store_audit_span(fixture->store).base.number;
+}
+
+/* Entry N has the time N. */
+static void fill(struct fixture *fixture, unsigned count)
+{
+    applied(fixture, init_voters(3));
+    applied(fixture, init_offsite(7));
+    applied(fixture, audit_on());
+    for (unsigned i = 2; i <= count; i++) {
+        Strongroom__Command *command = with_id(put_long(i % 10), i);
+        command->wall_ms = i;
+        applied(fixture, command);
+    }
+    fixture_flush(fixture);
+}
+
+static void pruning_takes_two_clocks_and_our_key(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_archive_secret *secret = NULL;
+    struct sr_buf mark = {0};
+    fill(fixture, 300);
+    int64_t bytes = sr_gauge_read(&fixture->store->metrics.audit_bytes);
+    assert_int_equal(prune_at(fixture, 1, 999999), 0);
+    assert_int_equal(prune_at(fixture, 1, 999999), 0);
+
+    struct sr_audit_link link = sr_store_audit_span(fixture->store).head;
+    assert_int_equal(sr_audit_mark_sign(&link, fixture_kek, &mark, NULL), SR_OK);
+    assert_entries(pruning(&mark, 2), "");
+    link.hash[0] ^= 1;
+    assert_int_equal(sr_store_archive_secret(fixture->store, &secret, NULL), SR_OK);
+    assert_int_equal(sr_audit_mark_sign(&link, secret->signing_seed, &mark, NULL), SR_OK);
+    sr_archive_secret_free(secret);
+    assert_entries(pruning(&mark, 2), "");
+
+    assert_int_equal(prune_at(fixture, 2, 1201), 200);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    assert_int_equal(sr_store_audit_span(fixture->store).base.number, 200);
+    assert_true(sr_gauge_read(&fixture->store->metrics.audit_bytes) < bytes / 2);
+}
+
+static void a_broken_snapshot_goes_on_within_the_audit_log(void **state)
+{
+    struct fixture *fixture = *state;
+    struct fixture to;
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_writer *writer = NULL;
+    struct sr_snapshot_position position = {0};
+    struct sr_snapshot_chunk chunk = {0};
+    struct sr_err err = {0};
+    unsigned breaks = 0;
+    fill(fixture, 10000);
+    (void)prune_at(fixture, 1, 1101);
+    assert_int_equal(prune_at(fixture, 2, 1101), 100);
+    fixture_flush(fixture);
+    struct sr_audit_span span = sr_store_audit_span(fixture->store);
+    fixture_ok(sr_snapshot_reader_open(fixture->store, &reader, &err), &err);
+    (void)prune_at(fixture, 1, 2001);
+    assert_int_equal(prune_at(fixture, 2, 2001), 1000); /* the pin keeps them */
+    fixture_flush(fixture);
+
+    fixture_init(&to);
+    struct sr_snapshot_writer_options options = {.dir = to.dir,
+                                                 .keyring = to.keyring,
+                                                 .cluster_id = FIXTURE_CLUSTER,
+                                                 .member_id = FIXTURE_MEMBER};
+    fixture_ok(sr_snapshot_writer_open(&options, &writer, &err), &err);
+    while (!chunk.last) {
+        fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
+        fixture_ok(sr_snapshot_writer_put(writer, &chunk, &err), &err);
+        sr_snapshot_writer_position(writer, &position);
+        if (position.chunk > 0 && chunk.data.data[0] == 'A' && breaks++ == 0) {
+            sr_snapshot_writer_close(writer);
+            fixture_ok(sr_snapshot_writer_open(&options, &writer, &err), &err);
+            fixture_ok(sr_snapshot_reader_seek(reader, &position, &err), &err);
+        }
+    }
+    assert_true(breaks > 0);
+    fixture_ok(sr_snapshot_writer_finish(writer, &err), &err);
+    sr_snapshot_writer_close(writer);
+    sr_snapshot_reader_close(reader);
+    fixture_open(&to);
+    assert_memory_equal(&to.store->apply.audit, &span, sizeof(span));
+    fixture_close(&to);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        commands_test(each_command_has_its_entry),
+        commands_test(no_key_of_a_large_lease_is_left_out),
+        commands_test(pruning_takes_two_clocks_and_our_key),
+        commands_test(a_broken_snapshot_goes_on_within_the_audit_log),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
