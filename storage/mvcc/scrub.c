@@ -146,6 +146,9 @@ static int visit_block(void *arg, struct sr_bytes key, struct sr_bytes value, st
     int status = visit_any(slice, key, value, err);
     if (status == SR_OK && key.size == 8) {
         slice->audit_checked = sr_get_u64(key.data);
+    } else if (status == SR_AGAIN && key.size == 8) {
+        sr_put_u64(slice->after.key,
+                   slice->audit_checked + 1); /* where the next block must begin */
     }
     return status;
 }

@@ -15,7 +15,7 @@ static struct sr_buf packed;
 static struct sr_buf proof;
 static uint64_t seed = 19;
 
-static size_t below(size_t bound)
+static size_t draw(size_t bound)
 {
     return fixture_random(&seed) % bound;
 }
@@ -35,7 +35,7 @@ static int setup(void **state)
     applied(fixture, audit_on());
     for (size_t i = 1; i < BLOCKS; i++) {
         struct sr_buf batch = {0};
-        for (size_t k = 1 + below(9); k > 0; k--) {
+        for (size_t k = 1 + draw(9); k > 0; k--) {
             batch_add(&batch, del(delete_request(k % 2 ? "person/1" : "person/2", "z")));
         }
         fixture_ok(apply_batch(fixture, &batch, &err), &err);
@@ -82,17 +82,17 @@ static void harm(struct sr_bytes *rows, enum kind kind, size_t at)
     struct sr_bytes row = rows[at];
     if (kind == FLIP) {
         uint8_t *bytes = memcpy(commands_alloc(row.size), row.data, row.size);
-        bytes[below(row.size)] ^= (uint8_t)(1u << below(8));
+        bytes[draw(row.size)] ^= (uint8_t)(1u << draw(8));
         rows[at].data = bytes;
     } else if (kind == CUT) {
         memset(rows + at + 1, 0, (BLOCKS - at - 1) * sizeof(*rows));
-        rows[at].size = below(2) * below(row.size);
+        rows[at].size = draw(2) * draw(row.size);
     } else if (kind == SWAP) {
-        size_t other = at + 1 + below(BLOCKS - at - 1);
+        size_t other = at + 1 + draw(BLOCKS - at - 1);
         rows[at] = rows[other];
         rows[other] = row;
     } else {
-        rows[at] = kind == DROP ? (struct sr_bytes){0} : rows[below(at)];
+        rows[at] = kind == DROP ? (struct sr_bytes){0} : rows[draw(at)];
     }
 }
 
@@ -193,7 +193,7 @@ static void each_change_of_an_export_is_found(void **state)
     fixture_ok(verify(&proof, rows, TRUE_HEAD, &err), &err);
     for (unsigned i = 0; i < rounds(); i++) {
         enum kind kind = i % KINDS;
-        size_t at = 1 + below(BLOCKS - 1 - (kind == SWAP));
+        size_t at = 1 + draw(BLOCKS - 1 - (kind == SWAP));
         take_rows(rows);
         if (kind != FORK) {
             harm(rows, kind, at);
@@ -208,7 +208,7 @@ static void each_change_of_an_export_is_found(void **state)
         assert_says(verify_signed(forged, rows, TRUE_HEAD, &err), &err, "forked");
     }
     for (unsigned i = 0; i < rounds() / KINDS; i++) {
-        size_t at = below(proof.size);
+        size_t at = draw(proof.size);
         proof.data[at] ^= 1;
         assert_says(verify(&proof, rows, ALONE, &err), &err, "in the proof");
         proof.data[at] ^= 1;
@@ -263,7 +263,7 @@ static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind k
     sr_sealed_value_end(lmdb, true);
 
     struct sr_scrub scrub = {0};
-    uint64_t slice_bytes = below(2) == 0 ? 1 : 1000000;
+    uint64_t slice_bytes = draw(2) == 0 ? 1 : 1000000;
     uint64_t bytes = 0;
     int status = SR_AGAIN;
     while (status == SR_AGAIN) {
@@ -282,7 +282,7 @@ static void each_change_at_rest_is_found(void **state)
     assert_int_equal(mdb_env_set_flags(store->lmdb.env, MDB_NOSYNC, 1), 0);
     for (unsigned i = 0; i < rounds(); i++) {
         enum kind kind = i % KINDS;
-        size_t at = 1 + below(BLOCKS - 1 - (kind == SWAP));
+        size_t at = 1 + draw(BLOCKS - 1 - (kind == SWAP));
         take_rows(rows);
         if (kind != FORK) {
             assert_found(scrub_with(store, rows, kind, at, &err), &err, blocks[at].first);
