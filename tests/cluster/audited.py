@@ -102,7 +102,7 @@ class Chaos:
     def check(self, cluster, node):
         revisions = collections.defaultdict(list)
         for entry in search(cluster, "--prefix", "person/", nodes=[node]):
-            revisions[entry["operation"], entry["keys"][0]["key"]].append(entry["revision"])
+            revisions[entry["operation"], entry["keys"][0].get("key")].append(entry["revision"])
         assert all(revisions["put", key] == [revision] for key, revision in self.written.items())
         assert all(revisions["range", key] for key in self.read)
         return f"{len(self.written)} writes, {len(self.read)} reads"

@@ -4,6 +4,7 @@
 import base64
 import json
 import subprocess
+import time
 import urllib.request
 
 import grpc
@@ -137,12 +138,14 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
             for _ in range(count):
                 with pytest.raises(grpc.RpcError):
                     channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=PATIENCE_S)
-    assert audited.nodes[0].stop() == 0  # which writes the count
-    audited.start()
     recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
-    counts = search(audited, "--user", "flood", "--operation", "audit.left_out")
     assert 200 <= recorded < 250
-    assert recorded + sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts) == 400
+
+    def left_out():
+        time.sleep(0.5)
+        counts = search(audited, "--user", "flood", "--operation", "audit.left_out")
+        return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
+    wait_for(lambda: recorded + left_out() == 400, "the count of the others")
     assert len(search(audited, "--user", "app", "--operation", "delete_range", "--refused")) == 2
 
 

@@ -68,7 +68,8 @@ def test_through_chaos_and_a_restore(there, record_property):
     forged = there.path / "forged"
     forged.write_bytes(export.read_bytes().replace(b"the-last", b"the-lost"))
     first, last = re.search(r"at entry (\d+): edited.* entry (\d+)", sr.fails(1, "audit", "verify", forged)).groups()
-    assert int(first) <= search(cluster, export, "--prefix", "person/after")[0]["entry"] <= int(last)
+    late_read = next(entry for entry in search(cluster, export) if "the-last" in str(entry))
+    assert int(first) <= late_read["entry"] <= int(last)
 
     cluster.strongroom("verify", "--from", there.url, "--recovery-key", there.key)
     restored = there.restore()
@@ -76,7 +77,7 @@ def test_through_chaos_and_a_restore(there, record_property):
     cluster.nodes[0].audit = None  # the policy comes back, too
     chaos.check(cluster, there.start())
     assert len(verify(cluster, export, "--nodes", "--manifests", there.target)) == 2
-    assert search(cluster, "--prefix", "person/after") and len(search(cluster, "--operation", "restore")) == 1
+    assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
     assert status(cluster)["policy"]["reads"] == ["person/"]
 
 
