@@ -42,12 +42,6 @@ void sr_audit_append(struct sr_store *store, const struct sr_audit_block *block)
     store->apply.audit.head = block->end;
 }
 
-int sr_audit_table_open(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
-{
-    int code = mdb_dbi_open(txn, NAME, flags, &lmdb->audit);
-    return code == 0 ? SR_OK : sr_lmdb_failed(code, "open the audit log", err);
-}
-
 static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_block *block,
                    struct sr_buf *sealed, struct sr_err *err)
 {

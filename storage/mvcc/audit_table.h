@@ -20,7 +20,7 @@ void sr_audit_append(struct sr_store *store, const struct sr_audit_block *block)
 int sr_audit_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,
                    bool may_remove, struct sr_err *err);
 
-/* Open the table; @flags is MDB_CREATE or 0. */
+/* lmdb.c: open the table; @flags is MDB_CREATE or 0. */
 int sr_audit_table_open(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err);
 
 /* The entries that @txn has; zeros if there are none. */

@@ -117,6 +117,12 @@ static int open_tables(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struc
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "open tables", err);
 }
 
+int sr_audit_table_open(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
+{
+    int code = mdb_dbi_open(txn, "audit", flags, &lmdb->audit);
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "open the audit log", err);
+}
+
 int sr_lmdb_open_leases(struct sr_lmdb *lmdb, MDB_txn *txn, unsigned flags, struct sr_err *err)
 {
     int status = mdb_dbi_open(txn, "lease", flags, &lmdb->lease);
