@@ -30,8 +30,8 @@
 #define LAST_WORDS_MS     1000
 
 static struct {
-    enum sr_log_level level;
-    enum sr_log_format format;
+    _Atomic enum sr_log_level level;
+    _Atomic enum sr_log_format format;
     char node[64];
     bool is_journal;
 } settings = {.level = SR_LOG_INFO, .format = SR_LOG_LOGFMT};
@@ -64,9 +64,14 @@ static bool writes_to_journal(void)
 void sr_log_init(enum sr_log_level level, enum sr_log_format format, const char *node)
 {
     settings.is_journal = writes_to_journal();
+    sr_log_set(level, format);
+    snprintf(settings.node, sizeof(settings.node), "%s", node == NULL ? "" : node);
+}
+
+void sr_log_set(enum sr_log_level level, enum sr_log_format format)
+{
     settings.level = level;
     settings.format = format;
-    snprintf(settings.node, sizeof(settings.node), "%s", node == NULL ? "" : node);
 }
 
 bool sr_log_enabled(enum sr_log_level level)

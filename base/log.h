@@ -18,6 +18,8 @@ enum sr_log_format { SR_LOG_LOGFMT, SR_LOG_JSON };
 
 /* Call once, before there are threads. @node (may be NULL) names this node in every line. */
 void sr_log_init(enum sr_log_level level, enum sr_log_format format, const char *node);
+/* Change these two. Any thread. */
+void sr_log_set(enum sr_log_level level, enum sr_log_format format);
 /* Start the thread that writes. Call it once, after sr_log_init, in a process that serves. */
 void sr_log_start(void);
 /* Wait until the queue is written, for a second at most. Call it before the process ends. */

@@ -22,6 +22,13 @@ void sr_rate_close(struct sr_rate *rate)
     pthread_mutex_destroy(&rate->mutex);
 }
 
+void sr_rate_set(struct sr_rate *rate, uint64_t bytes_per_second)
+{
+    pthread_mutex_lock(&rate->mutex);
+    rate->bytes_per_second = bytes_per_second;
+    pthread_mutex_unlock(&rate->mutex);
+}
+
 /* Cut where no sum with it can overflow. */
 static int64_t bytes_in(const struct sr_rate *rate, uint64_t duration_ns)
 {
@@ -31,11 +38,12 @@ static int64_t bytes_in(const struct sr_rate *rate, uint64_t duration_ns)
 
 uint64_t sr_rate_take(struct sr_rate *rate, size_t bytes, uint64_t now_ns)
 {
-    if (rate->bytes_per_second == 0) {
-        return 0;
-    }
     uint64_t wait_ns = 0;
     pthread_mutex_lock(&rate->mutex);
+    if (rate->bytes_per_second == 0) {
+        pthread_mutex_unlock(&rate->mutex);
+        return 0;
+    }
     if (now_ns > rate->filled_ns) {
         int64_t most = bytes_in(rate, SAVED_NS);
         rate->tokens += bytes_in(rate, now_ns - rate->filled_ns);

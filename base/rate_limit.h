@@ -21,6 +21,7 @@ struct sr_rate {
 
 void sr_rate_init(struct sr_rate *rate, uint64_t bytes_per_second, uint64_t now_ns);
 void sr_rate_close(struct sr_rate *rate);
+void sr_rate_set(struct sr_rate *rate, uint64_t bytes_per_second); /* any thread */
 /* Take @bytes. Returns how many nanoseconds to wait before they may be sent. However long nobody
  * sends, no more than the tokens of a tenth of a second are saved. Any thread. */
 uint64_t sr_rate_take(struct sr_rate *rate, size_t bytes, uint64_t now_ns);

@@ -218,19 +218,40 @@ groups:
           description: "{{ $labels.member }} of {{ $labels.cluster }} has not checked all of its data for a week, or never."
           runbook_url: "docs/operations/alerts.md#strongroomscruboverdue"
       - alert: StrongroomCertificateEnds
-        expr: strongroom_certificate_days_left * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 30
+        expr: strongroom_certificate_days_left{certificate!="crl"} * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 30
         labels: {severity: warning}
         annotations:
           summary: A certificate expires within 30 days.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days."
           runbook_url: "docs/operations/alerts.md#strongroomcertificateends"
       - alert: StrongroomCertificateEndsNow
-        expr: strongroom_certificate_days_left * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 7
+        expr: strongroom_certificate_days_left{certificate!="crl"} * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 7
         labels: {severity: critical}
         annotations:
           summary: A certificate expires within 7 days.
           description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days."
           runbook_url: "docs/operations/alerts.md#strongroomcertificateendsnow"
+      - alert: StrongroomRevocationListEnds
+        expr: strongroom_certificate_days_left{certificate="crl"} * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 2
+        labels: {severity: critical}
+        annotations:
+          summary: A revocation list expires within 2 days.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} needs a new list for its {{ $labels.port }} port."
+          runbook_url: "docs/operations/alerts.md#strongroomrevocationlistends"
+      - alert: StrongroomSealed
+        expr: strongroom_sealed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A node is sealed.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} serves nothing until it is unsealed."
+          runbook_url: "docs/operations/alerts.md#strongroomsealed"
+      - alert: StrongroomReloadRefused
+        expr: strongroom_reload_refused * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A node has refused its new configuration.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} runs with the old one."
+          runbook_url: "docs/operations/alerts.md#strongroomreloadrefused"
       - alert: StrongroomFloodOfConnections
         expr: sum by (cluster, cluster_id, member) (rate(strongroom_client_handshakes_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 50
         for: 5m

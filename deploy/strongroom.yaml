@@ -1,6 +1,7 @@
 # The configuration of one Strongroom node. Every field that there is, with its default where it
 # has one and the reason for it. `strongroomd --config FILE --check` says what is wrong with a
 # file, by line and field. Paths are absolute. The file holds no secrets, only where they are.
+# Many fields can change while the node serves: docs/operations/reload.md.
 
 # This node: one of cluster.members. Required.
 name: n1
@@ -76,6 +77,9 @@ cluster:
   # snapshots: common names of client certificates, up to 64. The same on all nodes. Left out, every
   # client may, and each start warns of it.
   # administrators: [operations]
+  # Who may seal this node: common names, up to 64, and never that of a node. Left out: those in
+  # administrators; without that list, nobody.
+  # sealers: [security-officer]
   # How many zones the cluster is to be able to lose, 1 to 4: changes of members and drains that
   # would make it fewer are refused, unless they are forced. The same on all nodes.
   zones_min: 1
@@ -94,7 +98,11 @@ client:
     # New files are taken within seconds, here and on the other ports, without a restart.
     certificate: /etc/strongroom/tls/n1.crt # PEM chain, the node's own first
     private_key: /etc/strongroom/tls/n1.key # PEM, readable by its owner only
-    ca: /etc/strongroom/tls/ca.crt # PEM: who may come in
+    ca: /etc/strongroom/tls/ca.crt # PEM: who may come in; several CAs are fine
+    # Revocation lists of those CAs, in PEM. Each port has these two fields. Default: no list.
+    # crl: /etc/strongroom/tls/ca.crl
+    # When a list has expired: refuse new connections with certificates of its CA, or only warn.
+    crl_expired: refuse
   # Event loops, a thread each, 0 to 8. 0: one for two cores, at most 8.
   loops: 0
   # Open connections, 1 to 10000, of about 100 KiB each. More are closed at once. One host gets three

@@ -10,8 +10,10 @@ add_subdirectory(backup)
 add_subdirectory(cluster)
 add_subdirectory(api)
 add_subdirectory(admin)
+add_subdirectory(seal)
 
-add_executable(strongroomd clock_check.c main.c node.c preflight.c services.c storage.c systemd.c)
+add_executable(strongroomd clock_check.c attend.c crash.c main.c node.c preflight.c reload.c
+    services.c storage.c systemd.c)
 target_link_libraries(strongroomd PRIVATE
-    sr_backups sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)
+    sr_seal sr_backups sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)
 install(TARGETS strongroomd RUNTIME DESTINATION sbin)

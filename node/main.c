@@ -19,103 +19,40 @@
 #include "base/secret.h"
 #include "node/clock_check.h"
 #include "node/cluster/join.h"
-#include "node/datadir/suspect.h"
+#include "node/crash.h"
 #include "node/net/descriptors.h"
 #include "node/node.h"
 #include "node/preflight.h"
+#include "node/reload.h"
+#include "node/seal/seal.h"
+#include "node/seal/sealed.h"
 #include "node/systemd.h"
-
-/* Exit codes tell a supervisor whether a restart can help. */
-enum {
-    EXIT_STOPPED = 0,
-    EXIT_FAILED = 1,
-    EXIT_CONFIG = 2,
-    EXIT_REMOVED = 3,
-    EXIT_DAMAGED = 4,
-    EXIT_DISK = 5,
-    EXIT_DIVERGED = 6
-};
 
 /* While the start waits for space, it tries again each second, and logs that once a minute. */
 #define TRIES_PER_LOG_LINE 60
 
-static struct sr_node *running; /* for the signal handler; NULL while no node runs */
-static volatile sig_atomic_t is_stop_asked;
-static const char *volatile data_dir; /* for the handlers of crashes; NULL while none is in use */
+static struct sr_node *_Atomic running; /* for the signal handler; NULL while no node runs */
+static atomic_bool is_stop_asked;
+static atomic_bool is_reload_owed; /* SIGHUP came while no node ran */
 
 static void on_signal(int number)
 {
     (void)number;
-    is_stop_asked = 1;
-    if (running != NULL) {
-        sr_node_ask_stop(running);
+    is_stop_asked = true;
+    struct sr_node *node = running;
+    if (node != NULL) {
+        sr_node_ask_stop(node);
     }
 }
 
-/* Let the next start check all data. */
-static void suspect_data(void)
+static void on_hangup(int number)
 {
-    alarm(2); /* ends the process if the disk does not answer: the other threads still serve */
-    const char *dir = data_dir;
-    if (dir != NULL) {
-        sr_suspect_mark(dir);
-    }
-}
-
-/* LMDB's file is mapped into memory. If the disk cannot give a page of it, the thread that reads
- * the page gets SIGBUS. It cannot go on from there. */
-static void on_lost_page(int number)
-{
-    static const char text[] =
-        "level=fatal part=node msg=\"stopped serving\" reason=\"a page of the database cannot be "
-        "read: the disk failed, or the file was cut\" advice=\"see to the disk before starting "
-        "this node again\" exit_code=5\n";
     (void)number;
-    sr_log_last_words(text, sizeof(text) - 1);
-    suspect_data();
-    _exit(EXIT_DISK);
-}
-
-/* A sanitizer has its own handler, which tells more about a crash. */
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-static void handle_crashes(void)
-{
-}
-#else
-/* LMDB trusts the structure of its pages. So damage on the disk may lead to an invalid memory
- * access, and so may a bug. The signal is raised again with its default action, as it would be
- * without us. */
-static void on_crash(int number)
-{
-    static const char text[] =
-        "level=fatal part=node msg=\"crashed\" reason=\"invalid memory access: a bug, or pages of "
-        "the database that changed under it\" advice=\"the next start checks the database\"\n";
-    sr_log_last_words(text, sizeof(text) - 1);
-    suspect_data();
-    raise(number); /* SA_RESETHAND has set the default action */
-}
-
-/* Damage may also break one of LMDB's assertions. */
-static void on_abort(int number)
-{
-    suspect_data();
-    raise(number);
-}
-
-static void handle_crashes(void)
-{
-    struct sigaction crash = {.sa_handler = on_crash, .sa_flags = SA_RESETHAND | SA_NODEFER};
-    sr_check(sigaction(SIGSEGV, &crash, NULL) == 0);
-    crash.sa_handler = on_abort;
-    sr_check(sigaction(SIGABRT, &crash, NULL) == 0);
-}
-#endif
-
-static void handle_lost_pages(void)
-{
-    struct sigaction lost = {.sa_handler = on_lost_page};
-    sr_check(sigaction(SIGBUS, &lost, NULL) == 0);
-    handle_crashes();
+    struct sr_node *node = running;
+    is_reload_owed = node == NULL;
+    if (node != NULL) {
+        sr_node_ask_reload(node);
+    }
 }
 
 static void handle_signals(void)
@@ -123,13 +60,18 @@ static void handle_signals(void)
     struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
     sr_check(sigaction(SIGTERM, &stop, NULL) == 0);
     sr_check(sigaction(SIGINT, &stop, NULL) == 0);
+    sigset_t none; /* a seal leaves all blocked */
+    sigemptyset(&none);
+    sr_check(pthread_sigmask(SIG_SETMASK, &none, NULL) == 0);
 }
 
-static void ignore_signals(void)
+static void survive_signals(void)
 {
     struct sigaction ignore = {.sa_handler = SIG_IGN};
     sr_check(sigaction(SIGPIPE, &ignore, NULL) == 0);
-    sr_check(sigaction(SIGHUP, &ignore, NULL) == 0);
+    sr_check(sigaction(SIGUSR2, &ignore, NULL) == 0);
+    struct sigaction hangup = {.sa_handler = on_hangup, .sa_flags = SA_RESTART};
+    sr_check(sigaction(SIGHUP, &hangup, NULL) == 0);
 }
 
 static void print_help(void)
@@ -137,6 +79,7 @@ static void print_help(void)
     puts("usage: strongroomd --config FILE [--check]\n"
          "\n"
          "Runs one node of a Strongroom cluster until SIGTERM or SIGINT.\n"
+         "SIGHUP reloads its configuration. SIGUSR2 seals it.\n"
          "\n"
          "  --config FILE   the node's configuration; deploy/strongroom.yaml documents it\n"
          "  --check         check configuration, keys, certificates, ports and clock\n"
@@ -248,13 +191,18 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     struct sr_err err = {0};
     struct sr_node *node = NULL;
     if (start_node(config, &node, &err) != SR_OK) {
+        sr_sealed_answer(&err);
         return exit_code("cannot start", &err);
     }
     if (node == NULL) {
         sr_log(SR_LOG_INFO, "node", "stopped", "");
         return EXIT_STOPPED;
     }
+    sr_sealed_answer(NULL);
     running = node;
+    if (atomic_exchange(&is_reload_owed, false)) {
+        sr_node_ask_reload(node);
+    }
     sr_systemd_notify("STATUS=running");
     sr_systemd_ready();  /* also without a majority: some node has to be the first */
     if (is_stop_asked) { /* the signal may have come before running was set */
@@ -293,9 +241,9 @@ static void log_reminders(const struct sr_config *config)
 static int run_node(struct sr_config *config)
 {
     struct sr_err err = {0};
-    sr_systemd_start();
     sr_systemd_notify("STATUS=joining the cluster");
     if (sr_join(config, &err) != SR_OK) {
+        sr_sealed_answer(&err);
         return exit_code("cannot join", &err);
     }
     log_reminders(config);
@@ -303,11 +251,39 @@ static int run_node(struct sr_config *config)
     sr_descriptors_raise(config->client.connections_max);
     for (;;) {
         bool restart = false;
-        int code = run_once(config, &restart);
+        int code = run_once(sr_reload_config(), &restart);
         if (!restart || is_stop_asked) {
             return code;
         }
     }
+}
+
+/* Returns -1 to go on with a new *@config, or else the exit code. */
+static int wait_sealed(const char *path, struct sr_config **config)
+{
+    struct sr_err err = {0};
+    handle_signals();
+    sr_systemd_notify("STATUS=sealed");
+    sr_systemd_ready();
+    int status = sr_sealed_wait(path, config, &is_stop_asked, &err);
+    if (status == SR_OK) {
+        sr_log_set((*config)->log.level, (*config)->log.format);
+        return -1;
+    }
+    return status == SR_CLOSED ? EXIT_STOPPED : exit_code("cannot start", &err);
+}
+
+static int run_unsealed(char **argv, const char *path, struct sr_config *config)
+{
+    sr_check(config != NULL);
+    sr_seal_arm(argv, config->data_dir);
+    sr_reload_open(path, config);
+    sr_crash_suspects(config->data_dir);
+    int code = run_node(config);
+    sr_crash_suspects(NULL);
+    sr_seal_finish();
+    sr_reload_close();
+    return code;
 }
 
 int main(int argc, char **argv)
@@ -318,31 +294,35 @@ int main(int argc, char **argv)
         return code;
     }
     umask(077);
-    ignore_signals();
     sr_secret_protect_process();
-    handle_lost_pages();
+    survive_signals();
+    sr_crash_handle();
+    bool is_sealed = !arguments.check && sr_sealed_resume(argv[0]);
 
     struct sr_err err = {0};
     struct sr_config *config = NULL;
-    if (sr_config_load(arguments.config, &config, &err) != SR_OK) {
+    if (sr_config_load(arguments.config, &config, &err) != SR_OK && !is_sealed) {
         char text[SR_ERR_TEXT_MAX + 20];
         int size = snprintf(text, sizeof(text), "strongroomd: %s\n", err.text);
         sr_log_last_words(text, (size_t)size);
         return EXIT_CONFIG;
     }
     if (arguments.check) {
-        int found = sr_preflight(config);
+        int found = sr_preflight(config, true, &err);
         code = sr_clock_check(config) && found == 0 ? EXIT_STOPPED : EXIT_CONFIG;
         if (code == EXIT_STOPPED) {
             printf("%s: ok\n", arguments.config);
         }
     } else {
-        sr_log_init(config->log.level, config->log.format, config->name);
+        sr_log_init(SR_LOG_INFO, SR_LOG_LOGFMT, config != NULL ? config->name : NULL);
+        if (config != NULL) {
+            sr_log_set(config->log.level, config->log.format);
+        }
         sr_log_start();
         sr_clock_watch();
-        data_dir = config->data_dir;
-        code = run_node(config);
-        data_dir = NULL;
+        sr_systemd_start();
+        code = sr_sealed_is(config) ? wait_sealed(arguments.config, &config) : -1;
+        code = code < 0 ? run_unsealed(argv, arguments.config, config) : code;
         sr_log_finish();
     }
     sr_config_free(config);

@@ -9,7 +9,6 @@
  */
 #include "node/node.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -28,6 +27,8 @@
 #include "node/datadir/suspect.h"
 #include "node/net/descriptors.h"
 #include "node/node_internal.h"
+#include "node/reload.h"
+#include "node/seal/sealed.h"
 #include "node/snapshot/snapshots.h"
 #include "node/storage.h"
 
@@ -195,6 +196,7 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
     struct sr_admin_options options = node->pages;
     options.open_probes = node->config->admin.open_probes;
     options.tls = tls.port == NULL ? NULL : &tls;
+    sr_sealed_close_port();
     int status = sr_admin_start(&options, &node->admin, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "admin port");
@@ -245,7 +247,11 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
     node->config = config;
     node->dir.lock_fd = -1;
     sr_check(sem_init(&node->wake, 0, 0) == 0);
+    sr_check(pthread_mutex_init(&node->reloading, NULL) == 0);
+    pthread_mutex_lock(&node->reloading);
     int status = bring_up(node, err);
+    atomic_store(&node->stopping, status != SR_OK);
+    pthread_mutex_unlock(&node->reloading);
     if (status != SR_OK) {
         sr_node_stop(node);
         return status;
@@ -263,24 +269,17 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
 
 int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
 {
-    while (sem_wait(&node->wake) != 0) {
-        sr_check(errno == EINTR);
-    }
+    sr_node_attend(node);
     if (atomic_load(&node->failure) == FAILURE_KNOWN) {
         *err = node->failed;
         if (err->status == SR_CORRUPT) {
-            sr_suspect_mark(node->config->data_dir);
+            sr_suspect_mark(node->dir.path);
         }
         sr_leave_remember(&node->dir, node->store, err);
         return err->status;
     }
     *ret_restart = atomic_load(&node->restarting);
     return SR_OK;
-}
-
-void sr_node_ask_stop(struct sr_node *node)
-{
-    sem_post(&node->wake);
 }
 
 /* ---- Down ---- */
@@ -299,7 +298,9 @@ static void leave_cluster(struct sr_node *node)
 
 void sr_node_stop(struct sr_node *node)
 {
+    pthread_mutex_lock(&node->reloading);
     atomic_store(&node->stopping, true);
+    pthread_mutex_unlock(&node->reloading);
     sr_certificates_stop(node->certificates);
     if (node->rpc_running) {
         leave_cluster(node);
@@ -331,6 +332,7 @@ void sr_node_stop(struct sr_node *node)
     sr_store_close(node->store);
     sr_datadir_close(&node->dir);
     sr_initial_members_close(&node->initial_members);
+    pthread_mutex_destroy(&node->reloading);
     sem_destroy(&node->wake);
     sr_free(node);
 }

@@ -19,6 +19,7 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
 int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err);
 /* Async-signal-safe. */
 void sr_node_ask_stop(struct sr_node *node);
+void sr_node_ask_reload(struct sr_node *node);
 /* Drain, transfer leadership, close everything, free. */
 void sr_node_stop(struct sr_node *node);
 

@@ -23,7 +23,8 @@
 #define LOOPS_MAX 8
 
 struct sr_node {
-    const struct sr_config *config;
+    const struct sr_config *config; /* a reload sets it, under the mutex */
+    pthread_mutex_t reloading;
     struct sr_datadir dir;
     struct sr_store *store;
     struct sr_raftlog *log;
@@ -49,7 +50,9 @@ struct sr_node {
     struct sr_certificates *certificates;
     bool rpc_running;
 
-    sem_t wake;             /* posted for a stop and for a failure */
+    sem_t wake; /* posted when the main thread has something to do */
+    atomic_bool is_stop_asked;
+    atomic_bool is_reload_asked;
     atomic_bool stopping;   /* read by the admin port */
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */
     atomic_int failure;     /* enum failure_state */
@@ -65,5 +68,12 @@ size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX]
                         uint64_t *ret_age_ms);
 /* Give each client loop a service with its origin from @loop_origins, and let the loops run. */
 void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins);
+/* Let the services use the configuration as it is now. @fresh is memory that outlives them. */
+void sr_node_configure_services(struct sr_node *node, struct sr_service_context *fresh);
+
+/* ---- attend.c ---- */
+
+/* Do what is asked of the main thread, until the node is to stop. */
+void sr_node_attend(struct sr_node *node);
 
 #endif

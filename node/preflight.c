@@ -18,47 +18,52 @@
 #include "storage/keys/archive_key.h"
 #include "storage/target/credentials.h"
 
-static int report(const char *field, const char *text)
+/* Log a finding, and keep it in @first unless that has one. */
+static int report(struct sr_err *first, const char *field, const char *text)
 {
     sr_log(SR_LOG_WARN, "check", field, "reason=\"%s\"", text);
+    if (first->status == SR_OK) {
+        sr_err_set(first, SR_INVALID, "%s: %s", field, text);
+    }
     return 1;
 }
 
 /* @name: what the certificate must name, on the port for peers; otherwise NULL. Only there the CA
  * must be the node's own. */
-static int check_tls(const char *field, const struct sr_config_tls *paths, const char *name)
+static int check_tls(struct sr_err *first, const char *field, const struct sr_config_tls *paths,
+                     const char *name)
 {
     struct sr_tls_files files = sr_tls_files_of(paths);
     struct sr_err err = {0};
     struct sr_tls_bundle *bundle = NULL;
     if (sr_tls_bundle_load(&files, &bundle, &err) != SR_OK) {
-        return report(field, err.text);
+        return report(first, field, err.text);
     }
     int found = 0;
     const char *fault = name != NULL ? sr_tls_bundle_chain_fault(bundle) : NULL;
     if (fault != NULL) {
         sr_err_set(&err, SR_REFUSED, "the CA refuses the certificate: %s", fault);
-        found += report(field, err.text);
+        found += report(first, field, err.text);
     }
     fault = sr_tls_bundle_fault(bundle, name);
     sr_tls_bundle_free(bundle);
-    return fault == NULL ? found : found + report(field, fault);
+    return fault == NULL ? found : found + report(first, field, fault);
 }
 
 /* It binds and does not listen, so a node that starts at this moment still gets the port. */
-static int check_port(const char *field, const char *text)
+static int check_port(struct sr_err *first, const char *field, const char *text)
 {
     struct sr_err err = {0};
     struct sockaddr_storage address;
     if (sr_address_resolve(text, &address, &err) != SR_OK) {
-        return report(field, err.text);
+        return report(first, field, err.text);
     }
     int found = 0;
     int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
         bind(fd, (struct sockaddr *)&address, sr_address_size(&address)) != 0) {
         sr_err_errno(&err, SR_NETWORK, errno, "bind %.255s", text);
-        found = report(field, err.text);
+        found = report(first, field, err.text);
     }
     if (fd >= 0) {
         close(fd);
@@ -66,13 +71,13 @@ static int check_port(const char *field, const char *text)
     return found;
 }
 
-static int check_writable(const char *dir)
+static int check_writable(struct sr_err *first, const char *dir)
 {
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s", dir);
     bool ok = access(dir, W_OK | X_OK) == 0 ||
               (errno == ENOENT && access(dirname(path), W_OK | X_OK) == 0);
-    return ok ? 0 : report("data_dir", "this user cannot write or create it");
+    return ok ? 0 : report(first, "data_dir", "this user cannot write or create it");
 }
 
 static int check_directory(struct sr_config *config, struct sr_err *err)
@@ -86,24 +91,27 @@ static int check_directory(struct sr_config *config, struct sr_err *err)
     return status == SR_OK || status == SR_NOT_FOUND ? sr_datadir_check(config, err) : status;
 }
 
-static int check_data(struct sr_config *config)
+static int check_data(struct sr_err *first, struct sr_config *config, bool with_master_key)
 {
     struct sr_err err = {0};
     struct sr_kek_source source = sr_config_kek(config);
     struct sr_keks *keks = NULL;
     int status = check_directory(config, &err);
-    int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report("data_dir", err.text);
+    int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report(first, "data_dir", err.text);
+    if (!with_master_key) {
+        return found;
+    }
     uint64_t cluster = config->cluster.id;
     uint64_t member = sr_config_self(config)->id;
     if (sr_keks_get(&source, NULL, &keks, &err) != SR_OK) {
-        return found + report("master key", err.text);
+        return found + report(first, "master key", err.text);
     }
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
     struct sr_keyring *keyring = NULL;
     if (status == SR_OK &&
         sr_keyring_unlock(path, keks, cluster, member, &keyring, &err) != SR_OK) {
-        found += report(sr_kek_setting(&source), err.text);
+        found += report(first, sr_kek_setting(&source), err.text);
     }
     sr_keyring_close(keyring);
     sr_keks_free(keks);
@@ -111,14 +119,14 @@ static int check_data(struct sr_config *config)
 }
 
 /* Files only: it calls no target, and runs no command for credentials. */
-static int check_offsite(const struct sr_config_offsite *offsite)
+static int check_offsite(struct sr_err *first, const struct sr_config_offsite *offsite)
 {
     struct sr_err err = {0};
     int found = 0;
     for (unsigned i = 0; i < offsite->recovery_keys_count; i++) {
         struct sr_recovery_public key;
         if (sr_recovery_public_read(offsite->recovery_keys[i], &key, &err) != SR_OK) {
-            found += report("offsite.recovery_keys", err.text);
+            found += report(first, "offsite.recovery_keys", err.text);
         }
     }
     struct sr_credentials *credentials = sr_secret_alloc(sizeof(*credentials));
@@ -127,33 +135,33 @@ static int check_offsite(const struct sr_config_offsite *offsite)
         struct sr_credentials_source source = {.file = target->credentials_file,
                                                .profile = target->profile};
         if (source.file != NULL && sr_credentials_load(&source, credentials, &err) != SR_OK) {
-            found += report("offsite.targets", err.text);
+            found += report(first, "offsite.targets", err.text);
         }
         if (target->ca_file != NULL && access(target->ca_file, R_OK) != 0) {
             sr_err_errno(&err, SR_IO, errno, "ca_file %s", target->ca_file);
-            found += report("offsite.targets", err.text);
+            found += report(first, "offsite.targets", err.text);
         }
     }
     sr_secret_free(credentials, sizeof(*credentials));
     return found;
 }
 
-int sr_preflight(struct sr_config *config)
+int sr_preflight(struct sr_config *config, bool with_master_key, struct sr_err *first)
 {
-    int found = check_writable(config->data_dir);
-    found += check_data(config);
-    found += check_tls("client.tls", &config->client.tls, NULL);
-    found += check_tls("peer.tls", &config->peer.tls, config->name);
+    int found = check_writable(first, config->data_dir);
+    found += check_data(first, config, with_master_key);
+    found += check_tls(first, "client.tls", &config->client.tls, NULL);
+    found += check_tls(first, "peer.tls", &config->peer.tls, config->name);
     if (config->admin.tls != NULL) {
-        found += check_tls("admin.tls", config->admin.tls, NULL);
+        found += check_tls(first, "admin.tls", config->admin.tls, NULL);
     }
     if (config->offsite != NULL) {
-        found += check_offsite(config->offsite);
+        found += check_offsite(first, config->offsite);
     }
     if (!sr_datadir_is_locked(config->data_dir)) {
-        found += check_port("client.listen", config->client.listen);
-        found += check_port("peer.listen", config->peer.listen);
-        found += check_port("admin.listen", config->admin.listen);
+        found += check_port(first, "client.listen", config->client.listen);
+        found += check_port(first, "peer.listen", config->peer.listen);
+        found += check_port(first, "admin.listen", config->admin.listen);
     }
     return found;
 }

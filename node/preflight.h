@@ -8,7 +8,8 @@
 
 #include "node/config/config.h"
 
-/* Print all findings on standard error, and count them. Blocks. @config gets the ids of a join. */
-int sr_preflight(struct sr_config *config);
+/* Print all findings on standard error, and count them. Blocks. @config gets the ids of a join.
+ * @first begins as zeros, and gets the first finding. */
+int sr_preflight(struct sr_config *config, bool with_master_key, struct sr_err *first);
 
 #endif

@@ -16,6 +16,8 @@
 #include "node/node.h"
 #include "node/node_internal.h"
 #include "node/peer/peers.h"
+#include "node/reload.h"
+#include "node/seal/seal.h"
 #include "node/snapshot/snapshots.h"
 
 static void ask_stop(void *arg)
@@ -73,6 +75,7 @@ static void describe_node(struct sr_node *node)
         .node_name = config->name,
         .zone = sr_config_self(config)->zone,
         .cluster_name = config->cluster.name,
+        .reloads = sr_reload_results(),
         .consensus = node->consensus,
         .store = node->store,
         .log = node->log,
@@ -96,19 +99,22 @@ static bool make_page(void *arg, struct sr_rpc_page *page)
     return sr_client_page(&node->pages, page);
 }
 
-void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
+static void seal(void *arg, const char *actor, const char *reason)
+{
+    struct sr_node *node = arg;
+    sr_seal_begin(actor, reason);
+    sem_post(&node->wake); /* for the audit */
+}
+
+static int reload(void *arg, struct sr_config_changes *changes, struct sr_err *err)
+{
+    return sr_node_reload(arg, changes, err);
+}
+
+static void describe_services(struct sr_node *node, struct sr_service_context *ret)
 {
     const struct sr_config *config = node->config;
-    struct sr_probes_options probes = {
-        .cluster_id = node->dir.cluster_id,
-        .self = node->dir.member_id,
-        .feature_level = config->cluster.feature_level,
-        .tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)},
-        .origins = &node->origins};
-    node->probes = sr_probes_new(&probes);
-    node->passwords = sr_passwords_new(&node->origins);
-    sr_initial_members_describe(config, &node->initial_members);
-    node->service_context = (struct sr_service_context){
+    *ret = (struct sr_service_context){
         .cluster_id = node->dir.cluster_id,
         .member_id = node->dir.member_id,
         .members = node->initial_members.members,
@@ -131,11 +137,39 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
         .back_up_now = back_up_now,
         .page = make_page,
         .ask_stop = ask_stop,
+        .reload = reload,
+        .seal = seal,
+        .sealing = sr_seal_flag(),
         .certificates = node->certificates,
         .watch_metrics = &node->watch_metrics,
         .watch_progress_ms = config->client.watch_progress_ms,
         .arg = node,
     };
+}
+
+void sr_node_configure_services(struct sr_node *node, struct sr_service_context *fresh)
+{
+    struct sr_service_context *last = &node->service_context;
+    while (last->next != NULL) {
+        last = last->next;
+    }
+    describe_services(node, fresh);
+    last->next = fresh;
+}
+
+void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
+{
+    const struct sr_config *config = node->config;
+    struct sr_probes_options probes = {
+        .cluster_id = node->dir.cluster_id,
+        .self = node->dir.member_id,
+        .feature_level = config->cluster.feature_level,
+        .tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)},
+        .origins = &node->origins};
+    node->probes = sr_probes_new(&probes);
+    node->passwords = sr_passwords_new(&node->origins);
+    sr_initial_members_describe(config, &node->initial_members);
+    describe_services(node, &node->service_context);
     describe_node(node);
     sr_check(node->loop_count <= LOOPS_MAX);
     for (unsigned i = 0; i < node->loop_count; i++) {

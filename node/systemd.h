@@ -12,7 +12,7 @@ void sr_systemd_start(void);
 void sr_systemd_ready(void);
 /* The node stops. Ask for @drain_ms on top of the usual time. */
 void sr_systemd_stopping(unsigned drain_ms);
-/* Send @message, in the form of sd_notify(3). */
+/* Send @message, in the form of sd_notify(3). Any thread may. */
 void sr_systemd_notify(const char *message);
 
 #endif

@@ -33,12 +33,7 @@ static int crypto_failed(struct sr_err *err, const char *what)
 
 /* ---- The CA's files ---- */
 
-struct issuer {
-    X509 *certificate;
-    EVP_PKEY *key;
-};
-
-static void issuer_close(struct issuer *issuer)
+void issuer_close(struct issuer *issuer)
 {
     X509_free(issuer->certificate);
     EVP_PKEY_free(issuer->key);
@@ -54,8 +49,8 @@ static BIO *open_pem(const char *path, struct sr_err *err)
     return bio;
 }
 
-static int issuer_open(const struct sr_certificate_request *request, struct issuer *issuer,
-                       struct sr_err *err)
+int issuer_open(const struct sr_certificate_request *request, struct issuer *issuer,
+                struct sr_err *err)
 {
     BIO *bio = open_pem(request->ca_certificate, err);
     if (bio == NULL) {

@@ -5,6 +5,7 @@
 #ifndef SR_CLIENT_CLI_CERTIFICATE_H
 #define SR_CLIENT_CLI_CERTIFICATE_H
 
+#include <openssl/types.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -37,5 +38,23 @@ struct sr_certificate_request {
  * files. SR_CRYPTO, SR_IO. */
 int sr_certificate_make(const struct sr_certificate_request *request, const char *certificate_path,
                         const char *key_path, struct sr_err *err);
+
+struct issuer {
+    X509 *certificate;
+    EVP_PKEY *key;
+};
+
+/* Read the CA that @request names. Errors as above. Close @issuer in any case. */
+int issuer_open(const struct sr_certificate_request *request, struct issuer *issuer,
+                struct sr_err *err);
+void issuer_close(struct issuer *issuer);
+
+#define CRL_DAYS 365
+
+/* Write the revocation list @path anew, by the CA and for the days of @request. It keeps its
+ * entries, and gains the certificate in the file @revoked, unless that is NULL. @ret_count: how
+ * many it has then. SR_INVALID: list or certificate are not of this CA; and errors as above. */
+int sr_revocation_write(const struct sr_certificate_request *request, const char *path,
+                        const char *revoked, int *ret_count, struct sr_err *err);
 
 #endif

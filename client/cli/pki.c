@@ -22,14 +22,18 @@ static void print_help(void)
         "usage: strongroom pki ca     --dir DIR [--days N]\n"
         "       strongroom pki node   --dir DIR NAME [--dns NAME]... [--ip ADDRESS]... [--days N]\n"
         "       strongroom pki client --dir DIR NAME [--days N]\n"
+        "       strongroom pki revoke --dir DIR FILE [--days N]\n"
+        "       strongroom pki crl    --dir DIR [--days N]\n"
         "\n"
         "  ca       make a certificate authority: DIR/ca.crt and DIR/ca.key\n"
         "  node     make DIR/NAME.crt and DIR/NAME.key for the member NAME; clients reach it\n"
         "           under NAME and whatever --dns and --ip add\n"
         "  client   make DIR/NAME.crt and DIR/NAME.key for a caller that is known as NAME\n"
+        "  revoke   add the certificate in FILE to the revocation list DIR/ca.crl\n"
+        "  crl      make that list, or sign it again before it expires, which is after 365 days\n"
         "\n"
-        "ECDSA P-256, valid for 3650 days (ca) or 825. Key files have mode 0600. Nothing that\n"
-        "exists is overwritten. Move ca.key off the machine once the certificates are "
+        "ECDSA P-256, valid for 3650 days (ca) or 825. Key files have mode 0600. No key or\n"
+        "certificate is overwritten. Move ca.key off the machine once the certificates are "
         "made.\n\n" OUTPUT_HELP,
         stdout);
 }
@@ -55,7 +59,9 @@ static int report_misuse(const char *what, const char *value)
 struct arguments {
     const char *dir;
     struct sr_certificate_request request;
-    bool has_names; /* --dns or --ip was given */
+    bool has_names;      /* --dns or --ip was given */
+    bool is_list;        /* revoke or crl */
+    const char *revoked; /* a file, or NULL */
 };
 
 static int add_option(struct arguments *arguments, int option, const char *value)
@@ -101,7 +107,11 @@ static int add_words(struct arguments *arguments, int argc, char **argv)
     struct sr_certificate_request *request = &arguments->request;
     const char *kind = argc > 0 ? argv[0] : "";
     const char *name = argc > 1 ? argv[1] : NULL;
-    if (strcmp(kind, "ca") == 0 && argc == 1) {
+    if ((strcmp(kind, "crl") == 0 && argc == 1) || (strcmp(kind, "revoke") == 0 && argc == 2)) {
+        arguments->is_list = true;
+        arguments->revoked = name;
+        request->kind = SR_CERTIFICATE_CA;
+    } else if (strcmp(kind, "ca") == 0 && argc == 1) {
         request->kind = SR_CERTIFICATE_CA;
         request->common_name = "Strongroom CA";
     } else if (strcmp(kind, "node") == 0 && argc == 2) {
@@ -118,7 +128,8 @@ static int add_words(struct arguments *arguments, int argc, char **argv)
         }
         request->common_name = name;
     } else {
-        fprintf(stderr, "strongroom pki: say ca, node NAME or client NAME; --help has more\n");
+        fprintf(stderr, "strongroom pki: say ca, node NAME, client NAME, revoke FILE or crl; "
+                        "--help has more\n");
         return EXIT_USAGE;
     }
     if (arguments->has_names && request->kind != SR_CERTIFICATE_NODE) {
@@ -163,6 +174,18 @@ static bool make_path(char path[PATH_BYTES_MAX], const char *dir, const char *st
     return length > 0 && length < PATH_BYTES_MAX;
 }
 
+static int write_list(const struct arguments *arguments, const char *path)
+{
+    struct sr_err err = {0};
+    int count = 0;
+    if (sr_revocation_write(&arguments->request, path, arguments->revoked, &count, &err) != SR_OK) {
+        return output_failure("strongroom pki", EXIT_FAILED, "check --dir and the file", "%s",
+                              err.text);
+    }
+    output_result(json_pack("{sssi}", "list", path, "revoked", count), "%s\n", path);
+    return EXIT_DONE;
+}
+
 int command_pki(int argc, char **argv)
 {
     struct arguments arguments = {0};
@@ -173,11 +196,11 @@ int command_pki(int argc, char **argv)
     struct sr_certificate_request *request = &arguments.request;
     bool is_ca = request->kind == SR_CERTIFICATE_CA;
     if (request->days == 0) {
-        request->days = is_ca ? CA_DAYS : LEAF_DAYS;
+        request->days = arguments.is_list ? CRL_DAYS : is_ca ? CA_DAYS : LEAF_DAYS;
     }
     char paths[4][PATH_BYTES_MAX];
     const char *stem = is_ca ? "ca" : request->common_name;
-    if (!make_path(paths[0], arguments.dir, stem, "crt") ||
+    if (!make_path(paths[0], arguments.dir, stem, arguments.is_list ? "crl" : "crt") ||
         !make_path(paths[1], arguments.dir, stem, "key") ||
         !make_path(paths[2], arguments.dir, "ca", "crt") ||
         !make_path(paths[3], arguments.dir, "ca", "key")) {
@@ -185,6 +208,9 @@ int command_pki(int argc, char **argv)
     }
     request->ca_certificate = paths[2];
     request->ca_key = paths[3];
+    if (arguments.is_list) {
+        return write_list(&arguments, paths[0]);
+    }
     mkdir(arguments.dir, 0700); /* it may exist. If it does not now, the next step fails */
     struct sr_err err = {0};
     if (sr_certificate_make(request, paths[0], paths[1], &err) != SR_OK) {

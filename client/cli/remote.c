@@ -142,6 +142,9 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
         settings_complete(settings, remote->profile, &err) != SR_OK) {
         return output_failure(command, EXIT_USAGE, SETTINGS_ADVICE, "%s", err.text);
     }
+    if (remote->is_without_login) {
+        settings[SETTING_USER] = NULL;
+    }
     if (settings[SETTING_ENDPOINTS] == NULL) {
         settings[SETTING_ENDPOINTS] = DEFAULT_ENDPOINT;
     }

@@ -58,6 +58,7 @@ struct sr_remote {
     const char *node_config; /* a path, in place of the current profile; or NULL */
     bool is_node_lost;       /* do not ask that node; guess the others if need be */
     bool is_guessed;         /* then the caller must check which cluster answers */
+    bool is_without_login;   /* whatever the settings say: a login needs a majority */
     const char *settings[SETTING_COUNT];
     char *password; /* secret memory; NULL: nobody logs in */
     char *endpoints[SR_ENDPOINTS_MAX];

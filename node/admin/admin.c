@@ -233,6 +233,11 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         return answer_text(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     }
+    if (admin->options.is_sealed && route->make != metrics_page) {
+        return answer_text(connection,
+                           route->make == livez_page ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE,
+                           is_stranger ? "" : "sealed\n");
+    }
     struct sr_buf page = {0};
     unsigned status = route->make(admin, connection, &page);
     if (is_stranger) {
@@ -280,7 +285,9 @@ static void on_log(void *arg, const char *format, va_list arguments)
 static void on_tick(void *arg, uint64_t now_ms)
 {
     struct sr_admin *admin = arg;
-    sr_admin_history_tick(&admin->history, &admin->options, now_ms);
+    if (!admin->options.is_sealed) {
+        sr_admin_history_tick(&admin->history, &admin->options, now_ms);
+    }
 }
 
 static int start_daemon(struct sr_admin *admin, struct sr_err *err)

@@ -19,6 +19,13 @@
 
 struct sr_admin;
 
+/* What reloads have done. */
+struct sr_admin_reloads {
+    _Atomic(const char *) zone; /* NULL: as at the start */
+    atomic_bool is_refused;     /* the last one */
+    atomic_uint need_restart;   /* how many settings */
+};
+
 struct sr_admin_options {
     const char *listen;
     const struct sr_tls_files *tls; /* NULL: plain HTTP */
@@ -26,6 +33,8 @@ struct sr_admin_options {
     const char *node_name;
     const char *zone;
     const char *cluster_name;
+    const struct sr_admin_reloads *reloads; /* NULL: there are none */
+    bool is_sealed;                         /* then only cluster_id counts of what follows */
     const struct sr_consensus *consensus;
     struct sr_store *store;
     const struct sr_raftlog *log;
@@ -42,6 +51,12 @@ struct sr_admin_options {
     const struct sr_certificates *certificates; /* to warn before they end; NULL: no warnings */
     const atomic_bool *stopping;                /* once true, readyz fails */
 };
+
+static inline const char *sr_admin_zone(const struct sr_admin_options *node)
+{
+    const char *zone = node->reloads == NULL ? NULL : node->reloads->zone;
+    return zone != NULL ? zone : node->zone;
+}
 
 /* Listen and serve. @options are copied, and what they point to must outlive the admin port, except
  * for tls. SR_NETWORK, and the errors of sr_tls_bundle_load and sr_admin_tls_open. */

@@ -36,11 +36,18 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
     sr_labels_add(&labels, "cluster", node->cluster_name);
     sr_labels_add(&labels, "cluster_id", cluster_id);
     sr_labels_add(&labels, "member", node->node_name);
-    sr_labels_add(&labels, "zone", node->zone);
+    sr_labels_add(&labels, "zone", sr_admin_zone(node));
     sr_exposition_header(page, "node_info", "Always 1; the labels say which node this is.",
                          SR_FAMILY_GAUGE);
     sr_exposition_integer(page, "node_info", (const char *)labels.data, 1);
     sr_buf_close(&labels);
+    sr_exposition_single(page, "sealed", "1 while this node is sealed.", SR_FAMILY_GAUGE,
+                         node->is_sealed);
+    sr_exposition_single(page, "reload_refused", "1 if the last reload was refused.",
+                         SR_FAMILY_GAUGE, node->reloads != NULL && node->reloads->is_refused);
+    sr_exposition_single(page, "reload_needs_restart",
+                         "Settings of the last reload that wait for a restart.", SR_FAMILY_GAUGE,
+                         node->reloads == NULL ? 0 : node->reloads->need_restart);
     sr_exposition_single(page, "log_lines_dropped_total",
                          "Lines of this node's own log that nobody read in time.",
                          SR_FAMILY_COUNTER, (long long)sr_log_dropped());
@@ -299,6 +306,9 @@ static void put_peers(const struct sr_admin_options *node, struct sr_buf *page)
 void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page)
 {
     put_node(node, page);
+    if (node->is_sealed) {
+        return;
+    }
     put_certificates(node, page);
     put_consensus(node, page);
     put_log(node, page);

@@ -160,7 +160,7 @@ static void put_node(struct sr_json *json, const struct sr_admin_options *node,
                      const struct sr_admin_members *view)
 {
     sr_json_text(json, "node", node->node_name);
-    sr_json_text(json, "zone", node->zone);
+    sr_json_text(json, "zone", sr_admin_zone(node));
     sr_json_text(json, "cluster", node->cluster_name);
     sr_json_id(json, "id", node->member_id);
     sr_json_id(json, "cluster_id", node->cluster_id);

@@ -11,6 +11,7 @@
 #include "node/backup/scheduler.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/probe.h"
+#include "node/config/merge.h"
 #include "node/consensus/consensus.h"
 #include "node/consensus/core/progress.h"
 #include "node/rpc/rpc.h"
@@ -60,6 +61,13 @@ struct sr_service_context {
     bool (*page)(void *arg, struct sr_rpc_page *page);
     /* Ask this node to stop gracefully. Any thread. */
     void (*ask_stop)(void *arg);
+    /* Read the configuration again. It blocks. Any thread but a loop. */
+    int (*reload)(void *arg, struct sr_config_changes *changes, struct sr_err *err);
+    /* Begin to seal this node. It sets *sealing and returns at once. Any thread. */
+    void (*seal)(void *arg, const char *actor, const char *reason);
+    const atomic_bool *sealing; /* NULL: never */
+    /* A context never changes but for this: a reload appends a new one, and each loop moves on. */
+    _Atomic(struct sr_service_context *) next;
     void *arg;
 };
 

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "node/api/auth.h"
 #include "node/api/method.h"
+#include "node/api/v1_node.h"
 #include "storage/state/cluster.h"
 
 bool service_store_failed(struct sr_service *service)
@@ -62,6 +63,12 @@ enum sr_api_error service_refusal(struct sr_service *service, const struct sr_ca
                                   const struct service_method *method,
                                   const ProtobufCMessage *message)
 {
+    if (method->run == service_seal) { /* in whatever state the node is; it checks the caller */
+        return SR_API_NONE;
+    }
+    if (service->context->sealing != NULL && atomic_load(service->context->sealing)) {
+        return SR_API_STOPPED;
+    }
     if (is_for_administrators(service, method, message) &&
         !service_is_administrator(service, call)) {
         return SR_API_NOT_ADMINISTRATOR;

@@ -6,6 +6,7 @@
 #include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
+#include "node/api/v1_node.h"
 
 static void take_answer(struct sr_service *service, struct sr_answer *answer)
 {
@@ -58,6 +59,7 @@ void service_on_mail(void *arg, struct sr_mail *list)
 void service_on_tick(void *arg, uint64_t now_ns)
 {
     struct sr_service *service = arg;
+    service_follow_reloads(service);
     if (service_store_failed(service)) {
         service_pending_fail_all(service, SR_API_STORE_FAILED);
         service_streams_fail_all(service, SR_API_STORE_FAILED);

@@ -4,7 +4,12 @@
  */
 #include "node/api/v1_node.h"
 
+#include <string.h>
+
+#include "node/api/job.h"
 #include "node/net/certificates.h"
+
+#define REASON_BYTES_MAX 200
 
 void service_tls_status(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
@@ -33,4 +38,152 @@ void service_tls_status(struct sr_service *service, struct sr_call *call, Protob
     response.n_ports = SR_PORT_COUNT;
     service_reply(service, call, 0, &response.base);
     sr_arena_close(&arena);
+}
+
+struct addresses {
+    Strongroom__V1__NodeAddress all[SR_MEMBERS_MAX];
+    Strongroom__V1__NodeAddress *pointers[SR_MEMBERS_MAX];
+};
+
+/* Returns their number. The texts stay in @record. */
+static size_t list_addresses(const Strongroom__ClusterRecord *record, struct addresses *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < record->n_members; i++) {
+        const Strongroom__MemberRecord *from = record->members[i];
+        Strongroom__V1__NodeAddress *to = out->pointers[count] = &out->all[count];
+        strongroom__v1__node_address__init(to);
+        to->id = from->id;
+        to->name = from->name;
+        to->client_urls = from->client_urls;
+        to->n_client_urls = from->n_client_urls;
+        count += from->n_client_urls > 0; /* or no node has taken the place */
+    }
+    return count;
+}
+
+/* ---- Seal ---- */
+
+/* Only this node's own file counts: a member that was taken over can forge users and roles, and a
+ * login needs a majority. */
+static bool may_seal(const struct sr_service *service, const struct sr_call *call)
+{
+    const struct sr_config *config = service->context->config;
+    for (unsigned i = 0; i < config->cluster.sealers_count; i++) {
+        if (strcmp(config->cluster.sealers[i], call->actor) == 0) {
+            return true;
+        }
+    }
+    return config->cluster.sealers_count == 0 && service_is_listed(service, call);
+}
+
+void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+{
+    const char *reason = ((const Strongroom__V1__SealRequest *)message)->reason;
+    if (!may_seal(service, call)) {
+        sr_call_fail(call, SR_GRPC_PERMISSION_DENIED,
+                     "strongroom: only the certificates in cluster.sealers may seal, or without "
+                     "that list those in cluster.administrators");
+        return;
+    }
+    if (strlen(reason) > REASON_BYTES_MAX) {
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: reason: longer than 200 bytes");
+        return;
+    }
+    service->context->seal(service->context->arg, call->actor, reason);
+    Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;
+    Strongroom__ClusterRecord *record = service_record(service);
+    struct addresses addresses;
+    response.n_members = list_addresses(record, &addresses);
+    response.members = addresses.pointers;
+    service_reply(service, call, 0, &response.base);
+    strongroom__cluster_record__free_unpacked(record, NULL);
+}
+
+/* ---- Reload ---- */
+
+struct reload_job {
+    struct service_job job;
+    const struct sr_service_context *context;
+    struct sr_config_changes changes; /* these two: once the thread has ended */
+    struct sr_err err;
+};
+
+void service_follow_reloads(struct sr_service *service)
+{
+    while (service->context->next != NULL) {
+        service->context = service->context->next;
+    }
+}
+
+static void run_reload(struct service_job *job)
+{
+    struct reload_job *own = sr_container(job, struct reload_job, job);
+    if (own->context->reload(own->context->arg, &own->changes, &own->err) == SR_OK) {
+        own->err.text[0] = '\0';
+    }
+}
+
+static size_t list_settings(struct sr_settings *settings, char **out)
+{
+    for (size_t i = 0; i < settings->count; i++) {
+        out[i] = settings->names[i];
+    }
+    return settings->count;
+}
+
+static void reload_turn(struct sr_service *service, struct service_stream *stream)
+{
+    struct reload_job *own = sr_container(stream, struct reload_job, job.stream);
+    if (!atomic_load(&own->job.ended)) {
+        return;
+    }
+    struct sr_call *call = stream->call;
+    Strongroom__V1__ReloadResponse response = STRONGROOM__V1__RELOAD_RESPONSE__INIT;
+    Strongroom__ClusterRecord *record = service_record(service);
+    struct addresses addresses;
+    char *names[2][SR_SETTINGS_MAX];
+    response.n_members = list_addresses(record, &addresses);
+    response.members = addresses.pointers;
+    response.refusal = own->err.text;
+    response.n_changed = list_settings(&own->changes.taken, names[0]);
+    response.changed = names[0];
+    response.n_needs_restart = list_settings(&own->changes.need_restart, names[1]);
+    response.needs_restart = names[1];
+    service_stream_cancel(service, stream);
+    service_reply(service, call, 0, &response.base);
+    strongroom__cluster_record__free_unpacked(record, NULL);
+}
+
+static void reload_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
+{
+    (void)now_ns;
+    reload_turn(service, stream);
+}
+
+/* The thread still uses the job. */
+static void leave_reload(struct sr_service *service, struct service_stream *stream)
+{
+    (void)service;
+    atomic_store(&sr_container(stream, struct service_job, stream)->stopping, true);
+}
+
+static void free_reload(struct service_job *job)
+{
+    sr_free(sr_container(job, struct reload_job, job));
+}
+
+void service_reload(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct service_job_kind kind = {
+        .stream = {.turn = reload_turn, .tick = reload_tick, .free = leave_reload},
+        .name = "sr-reload",
+        .run = run_reload,
+        .free = free_reload};
+    struct reload_job *own = sr_zalloc(sizeof(*own));
+    (void)message;
+    own->context = service->context;
+    if (!service_job_begin(service, &own->job, call, &kind)) {
+        sr_free(own);
+    }
 }

@@ -10,5 +10,10 @@
 
 void service_tls_status(struct sr_service *service, struct sr_call *call,
                         ProtobufCMessage *message);
+void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+void service_reload(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+
+/* Move on to the newest context. Call it between calls, so that each sees one configuration. */
+void service_follow_reloads(struct sr_service *service);
 
 #endif

@@ -17,12 +17,19 @@
 /* While the node stops, claims are given back only if that works at once. */
 #define LAST_CHANGE_TIMEOUT_MS 500
 
+/* What works for one configuration. Both parts are NULL if that has no backups. */
+struct sr_backups_setup {
+    struct sr_backup_scheduler *scheduler;
+    struct sr_restore_tests *tests;
+    struct sr_backups_setup *older; /* stopped; pages may still be reading its metrics */
+};
+
 struct sr_backups {
     const struct sr_config *config;
     struct sr_store *store;
     struct sr_proposer *proposer;
-    struct sr_backup_scheduler *scheduler;
-    struct sr_restore_tests *tests;
+    const struct sr_datadir *dir;
+    _Atomic(struct sr_backups_setup *) setup;
     struct sr_consensus *consensus;
     atomic_bool stopping;
 };
@@ -94,14 +101,15 @@ static void shipped(void *arg, const char *target, uint64_t sequence)
     (void)
         target; /* the restore test looks into the catalogue, which forgets nothing at a restart */
     (void)sequence;
-    sr_restore_tests_wake(backups->tests);
+    sr_restore_tests_wake(atomic_load(&backups->setup)->tests);
 }
 
 /* ---- Up and down ---- */
 
 static int open_both(struct sr_backups *backups, const struct sr_config *config,
-                     const struct sr_datadir *dir, struct sr_err *err)
+                     struct sr_backups_setup *setup, struct sr_err *err)
 {
+    const struct sr_datadir *dir = backups->dir;
     struct sr_backup_env env = {.wall_ms = wall_ms,
                                 .monotonic_ns = monotonic_ns,
                                 .rank = rank,
@@ -126,55 +134,108 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
         .member_id = dir->member_id,
         .store = backups->store,
         .data_dir = dir->path,
+        .is_successor = backups->setup != NULL,
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .env = env,
     };
-    int status = sr_backup_scheduler_open(&scheduler, &backups->scheduler, err);
-    return status == SR_OK ? sr_restore_tests_open(&tests, &backups->tests, err) : status;
+    int status = sr_backup_scheduler_open(&scheduler, &setup->scheduler, err);
+    return status == SR_OK ? sr_restore_tests_open(&tests, &setup->tests, err) : status;
+}
+
+int sr_backups_prepare(struct sr_backups *backups, const struct sr_config *config,
+                       struct sr_backups_setup **ret, struct sr_err *err)
+{
+    struct sr_backups_setup *setup = sr_zalloc(sizeof(*setup));
+    if (config->offsite != NULL && open_both(backups, config, setup, err) != SR_OK) {
+        sr_backups_discard(setup);
+        return sr_err_prefix(err, "offsite");
+    }
+    *ret = setup;
+    return SR_OK;
+}
+
+void sr_backups_discard(struct sr_backups_setup *setup)
+{
+    while (setup != NULL) {
+        struct sr_backups_setup *older = setup->older;
+        sr_backup_scheduler_free(setup->scheduler);
+        sr_restore_tests_free(setup->tests);
+        sr_free(setup);
+        setup = older;
+    }
 }
 
 int sr_backups_open(const struct sr_config *config, const struct sr_datadir *dir,
                     struct sr_store *store, struct sr_origins *origins, struct sr_backups **ret,
                     struct sr_err *err)
 {
-    *ret = NULL;
-    if (config->offsite == NULL) {
-        return SR_OK;
-    }
     struct sr_backups *backups = sr_zalloc(sizeof(*backups));
+    struct sr_backups_setup *setup = NULL;
     backups->config = config;
+    backups->dir = dir;
     backups->store = store;
-    int status = open_both(backups, config, dir, err);
+    int status = sr_backups_prepare(backups, config, &setup, err);
     if (status != SR_OK) {
-        sr_err_prefix(err, "offsite");
-        sr_backup_scheduler_free(backups->scheduler);
         sr_free(backups);
         return status;
     }
+    backups->setup = setup;
     backups->proposer = sr_proposer_new(origins);
     *ret = backups;
     return SR_OK;
 }
 
+static void start_both(struct sr_backups *backups)
+{
+    const struct sr_backups_setup *setup = backups->setup;
+    atomic_store(&backups->stopping, false);
+    if (setup->scheduler != NULL) {
+        sr_backup_scheduler_start(setup->scheduler);
+        sr_restore_tests_start(setup->tests);
+    }
+}
+
+static void stop_both(struct sr_backups *backups)
+{
+    const struct sr_backups_setup *setup = backups->setup;
+    atomic_store(&backups->stopping, true);
+    sr_backup_scheduler_stop(setup->scheduler);
+    sr_restore_tests_stop(setup->tests);
+}
+
 void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus)
 {
-    if (backups != NULL) {
-        backups->consensus = consensus;
-        /* Nothing is proposed before there is a catalogue, and that exists only once all members
-         * support it. */
-        sr_proposer_set_level(backups->proposer, SR_FEATURE_LEVEL_OFFSITE);
-        sr_proposer_start(backups->proposer, consensus);
-        sr_backup_scheduler_start(backups->scheduler);
-        sr_restore_tests_start(backups->tests);
+    backups->consensus = consensus;
+    /* Nothing is proposed before there is a catalogue, and that exists only once all members
+     * support it. */
+    sr_proposer_set_level(backups->proposer, SR_FEATURE_LEVEL_OFFSITE);
+    sr_proposer_start(backups->proposer, consensus);
+    start_both(backups);
+}
+
+bool sr_backups_keys_differ(const struct sr_backups *backups, const struct sr_backups_setup *setup)
+{
+    const struct sr_backups_setup *old = backups->setup;
+    return old->scheduler != NULL && setup->scheduler != NULL &&
+           !sr_backup_scheduler_same_keys(old->scheduler, setup->scheduler);
+}
+
+void sr_backups_switch(struct sr_backups *backups, struct sr_backups_setup *setup)
+{
+    stop_both(backups);
+    setup->older = backups->setup;
+    if (setup->older->scheduler != NULL) {
+        sr_backup_scheduler_retire(setup->older->scheduler, setup->scheduler);
+        sr_restore_tests_retire(setup->older->tests);
     }
+    backups->setup = setup;
+    start_both(backups);
 }
 
 void sr_backups_stop(struct sr_backups *backups)
 {
     if (backups != NULL) {
-        atomic_store(&backups->stopping, true);
-        sr_backup_scheduler_stop(backups->scheduler);
-        sr_restore_tests_stop(backups->tests);
+        stop_both(backups);
         sr_proposer_stop(backups->proposer);
     }
 }
@@ -182,8 +243,7 @@ void sr_backups_stop(struct sr_backups *backups)
 void sr_backups_free(struct sr_backups *backups)
 {
     if (backups != NULL) {
-        sr_backup_scheduler_free(backups->scheduler);
-        sr_restore_tests_free(backups->tests);
+        sr_backups_discard(backups->setup);
         sr_proposer_free(backups->proposer);
         sr_free(backups);
     }
@@ -191,11 +251,13 @@ void sr_backups_free(struct sr_backups *backups)
 
 unsigned sr_backups_run_now(struct sr_backups *backups)
 {
-    return backups == NULL ? 0 : sr_backup_scheduler_run_now(backups->scheduler);
+    const struct sr_backups_setup *setup = backups->setup;
+    return setup->scheduler == NULL ? 0 : sr_backup_scheduler_run_now(setup->scheduler);
 }
 
 void sr_backups_view(const struct sr_backups *backups, struct sr_backup_scheduler_view *ret)
 {
-    sr_backup_scheduler_view(backups == NULL ? NULL : backups->scheduler, ret);
-    sr_restore_tests_view(backups == NULL ? NULL : backups->tests, ret);
+    const struct sr_backups_setup *setup = backups->setup;
+    sr_backup_scheduler_view(setup->scheduler, ret);
+    sr_restore_tests_view(setup->tests, ret);
 }

@@ -14,16 +14,27 @@
 
 struct sr_backups;
 
-/* Call this before consensus starts. Everything but @ret and @err must outlive the result. *ret is
- * NULL when the configuration has no backups. Fails as sr_backup_scheduler_open and
+/* Call this before consensus starts. Everything but @ret and @err must outlive the result.
+ * Fails as sr_backup_scheduler_open and
  * sr_restore_tests_open. */
 int sr_backups_open(const struct sr_config *config, const struct sr_datadir *dir,
                     struct sr_store *store, struct sr_origins *origins, struct sr_backups **ret,
                     struct sr_err *err);
-/* NULL is fine in all of these. */
 void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus);
+/* NULL is fine in these two. */
 void sr_backups_stop(struct sr_backups *backups); /* before consensus stops */
 void sr_backups_free(struct sr_backups *backups); /* after that */
+
+/* A reload, by one thread at a time between start and stop. Prepare changes nothing, and fails as
+ * sr_backups_open. Then switch to its result, or discard that. A switch cuts off uploads that run,
+ * and @config must outlive the backups then. */
+struct sr_backups_setup;
+int sr_backups_prepare(struct sr_backups *backups, const struct sr_config *config,
+                       struct sr_backups_setup **ret, struct sr_err *err);
+/* Whether @setup has read other recovery keys than those in use. */
+bool sr_backups_keys_differ(const struct sr_backups *backups, const struct sr_backups_setup *setup);
+void sr_backups_switch(struct sr_backups *backups, struct sr_backups_setup *setup);
+void sr_backups_discard(struct sr_backups_setup *setup); /* NULL is fine */
 
 /* Any thread: same as sr_backup_scheduler_run_now. */
 unsigned sr_backups_run_now(struct sr_backups *backups);

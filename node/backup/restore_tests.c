@@ -190,7 +190,7 @@ void sr_restore_tests_wake(struct sr_restore_tests *tests)
 
 void sr_restore_tests_stop(struct sr_restore_tests *tests)
 {
-    if (tests == NULL) {
+    if (tests == NULL || atomic_load(&tests->stopping)) {
         return;
     }
     pthread_mutex_lock(&tests->mutex);
@@ -247,7 +247,7 @@ static int prepare(struct sr_restore_tests *tests, struct sr_err *err)
         (int)sizeof(tests->path)) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }
-    int status = sr_copy_remove(tests->path, err);
+    int status = options->is_successor ? SR_OK : sr_copy_remove(tests->path, err);
     if (status == SR_OK) {
         status = read_keys(tests, err);
     }
@@ -274,15 +274,21 @@ int sr_restore_tests_open(const struct sr_restore_tests_options *options,
     return SR_OK;
 }
 
+void sr_restore_tests_retire(struct sr_restore_tests *tests)
+{
+    for (unsigned i = 0; i < tests->job_count; i++) {
+        sr_target_close(tests->jobs[i].target);
+        tests->jobs[i].target = NULL;
+    }
+}
+
 void sr_restore_tests_free(struct sr_restore_tests *tests)
 {
     if (tests == NULL) {
         return;
     }
     sr_restore_tests_stop(tests);
-    for (unsigned i = 0; i < tests->job_count; i++) {
-        sr_target_close(tests->jobs[i].target);
-    }
+    sr_restore_tests_retire(tests);
     pthread_cond_destroy(&tests->changed);
     pthread_mutex_destroy(&tests->mutex);
     sr_free(tests);

@@ -30,6 +30,7 @@ struct sr_restore_tests_options {
     struct sr_store *store;
     const char *data_dir;        /* tests use the directory "drill" in it */
     uint64_t disk_reserve_bytes; /* to keep free */
+    bool is_successor;           /* at a reload: the work directory may be in use until the start */
     struct sr_backup_env env;    /* its function `shipped` is not called */
 };
 
@@ -51,5 +52,8 @@ void sr_restore_tests_step(struct sr_restore_tests *tests);
 /* Any thread: add the metrics of the restore tests to @view, which the scheduler has filled. */
 void sr_restore_tests_view(const struct sr_restore_tests *tests,
                            struct sr_backup_scheduler_view *view);
+
+/* After the stop: free all but what views point to. */
+void sr_restore_tests_retire(struct sr_restore_tests *tests);
 
 #endif

@@ -6,6 +6,7 @@
 #include "node/backup/scheduler.h"
 
 #include <pthread.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -166,7 +167,7 @@ void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
 
 void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
 {
-    if (scheduler == NULL) {
+    if (scheduler == NULL || atomic_load(&scheduler->context.stopping)) {
         return;
     }
     pthread_mutex_lock(&scheduler->mutex);
@@ -301,4 +302,28 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
         };
     }
     ret->next_ms = sr_schedule_next(&context->schedule, context->env.wall_ms(context->env.arg));
+}
+
+bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
+                                   const struct sr_backup_scheduler *b)
+{
+    return memcmp(a->context.keys, b->context.keys, sizeof(a->context.keys)) == 0;
+}
+
+/* ---- A reload ---- */
+
+void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
+                                struct sr_backup_scheduler *successor)
+{
+    for (unsigned i = 0; i < JOBS_MAX; i++) {
+        sr_backup_job_close(&scheduler->jobs[i]);
+    }
+    if (successor != NULL) {
+        sr_marks_free(successor->context.marks);
+        successor->context.marks = scheduler->context.marks;
+    } else {
+        sr_marks_free(scheduler->context.marks);
+        sr_store_keep_after(scheduler->context.store, INT64_MAX);
+    }
+    scheduler->context.marks = NULL;
 }

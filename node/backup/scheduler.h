@@ -57,4 +57,13 @@ struct sr_backup_scheduler_view {
 void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
                               struct sr_backup_scheduler_view *ret);
 
+/* Whether both seal for the same recovery keys. */
+bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
+                                   const struct sr_backup_scheduler *b);
+
+/* After the stop: free all but what views point to. @successor has not started, and inherits the
+ * times of revisions. NULL: there is none. */
+void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
+                                struct sr_backup_scheduler *successor);
+
 #endif

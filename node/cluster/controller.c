@@ -354,12 +354,20 @@ struct sr_controller *sr_controller_new(const struct sr_controller_options *opti
 {
     sr_check(options->initial_members->n_members <= SR_MEMBERS_MAX);
     struct sr_controller *controller = sr_zalloc(sizeof(*controller));
-    controller->options = *options;
-    controller->compactor = (struct sr_compactor){
-        .keep_ms = options->keep_history_ms, .keep_revisions = options->keep_history_revisions};
-    controller->preference = (struct sr_preference){.zones = options->preferred_zones,
-                                                    .zone_count = options->preferred_zone_count};
+    sr_controller_configure(controller, options);
     return controller;
+}
+
+void sr_controller_configure(struct sr_controller *controller,
+                             const struct sr_controller_options *options)
+{
+    controller->options = *options;
+    if (controller->compactor.keep_ms != options->keep_history_ms) { /* its samples do not fit */
+        controller->compactor = (struct sr_compactor){.keep_ms = options->keep_history_ms};
+    }
+    controller->compactor.keep_revisions = options->keep_history_revisions;
+    controller->preference.zones = options->preferred_zones;
+    controller->preference.zone_count = options->preferred_zone_count;
 }
 
 void sr_controller_free(struct sr_controller *controller)

@@ -73,6 +73,9 @@ struct sr_controller_options {
 struct sr_controller;
 
 struct sr_controller *sr_controller_new(const struct sr_controller_options *options);
+/* Go on with other options. On the thread of the rounds. */
+void sr_controller_configure(struct sr_controller *controller,
+                             const struct sr_controller_options *options);
 void sr_controller_free(struct sr_controller *controller); /* NULL is fine */
 
 /* One round of all that. It may block for as long as env.change does. Call it from one thread.

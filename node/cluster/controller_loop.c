@@ -20,6 +20,7 @@
 
 struct sr_controller_loop {
     struct sr_controller_loop_options options;
+    _Atomic(const struct sr_config *) wanted; /* becomes options.config at the next round */
     struct sr_controller *controller;
     Strongroom__ClusterRecord initial_members;
     Strongroom__MemberRecord members[SR_MEMBERS_MAX];
@@ -161,43 +162,10 @@ static void describe_initial_members(struct sr_controller_loop *loop)
     qsort(loop->pointers, loop->initial_members.n_members, sizeof(loop->pointers[0]), compare_ids);
 }
 
-/* ---- The thread ---- */
-
-/* Wait for the next round. False: the loop is stopping. */
-static bool wait_a_round(struct sr_controller_loop *loop, unsigned tick_ms)
+static struct sr_controller_options describe_controller(struct sr_controller_loop *loop)
 {
-    uint64_t until_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
-    pthread_mutex_lock(&loop->mutex);
-    while (!loop->stopping && sr_clock_wait(&loop->changed, &loop->mutex, until_ns)) {
-    }
-    bool goes_on = !loop->stopping;
-    pthread_mutex_unlock(&loop->mutex);
-    return goes_on;
-}
-
-static void *run_rounds(void *arg)
-{
-    struct sr_controller_loop *loop = arg;
-    unsigned tick_ms = 0;
-    while (wait_a_round(loop, tick_ms)) {
-        tick_ms = sr_controller_tick(loop->controller) ? TICK_MS : BOOTSTRAP_TICK_MS;
-        if (sr_controller_feature_level(loop->controller) >= SR_FEATURE_LEVEL_AUDIT) {
-            sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
-                                 loop->options.proposer);
-        }
-        Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
-        sr_audit_report(loop->options.store, &wanted);
-    }
-    return NULL;
-}
-
-struct sr_controller_loop *
-sr_controller_loop_start(const struct sr_controller_loop_options *options)
-{
-    struct sr_controller_loop *loop = sr_zalloc(sizeof(*loop));
+    const struct sr_controller_loop_options *options = &loop->options;
     const struct sr_config *config = options->config;
-    pthread_condattr_t attributes;
-    loop->options = *options;
     describe_initial_members(loop);
     struct sr_controller_options controller = {
         .self = options->self,
@@ -226,6 +194,52 @@ sr_controller_loop_start(const struct sr_controller_loop_options *options)
                 .lacks_space = lacks_space,
                 .arg = loop},
     };
+    return controller;
+}
+
+/* ---- The thread ---- */
+
+/* Wait for the next round. False: the loop is stopping. */
+static bool wait_a_round(struct sr_controller_loop *loop, unsigned tick_ms)
+{
+    uint64_t until_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
+    pthread_mutex_lock(&loop->mutex);
+    while (!loop->stopping && sr_clock_wait(&loop->changed, &loop->mutex, until_ns)) {
+    }
+    bool goes_on = !loop->stopping;
+    pthread_mutex_unlock(&loop->mutex);
+    return goes_on;
+}
+
+static void *run_rounds(void *arg)
+{
+    struct sr_controller_loop *loop = arg;
+    unsigned tick_ms = 0;
+    while (wait_a_round(loop, tick_ms)) {
+        if (loop->wanted != loop->options.config) {
+            loop->options.config = loop->wanted;
+            struct sr_controller_options options = describe_controller(loop);
+            sr_controller_configure(loop->controller, &options);
+        }
+        tick_ms = sr_controller_tick(loop->controller) ? TICK_MS : BOOTSTRAP_TICK_MS;
+        if (sr_controller_feature_level(loop->controller) >= SR_FEATURE_LEVEL_AUDIT) {
+            sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
+                                 loop->options.proposer);
+        }
+        Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
+        sr_audit_report(loop->options.store, &wanted);
+    }
+    return NULL;
+}
+
+struct sr_controller_loop *
+sr_controller_loop_start(const struct sr_controller_loop_options *options)
+{
+    struct sr_controller_loop *loop = sr_zalloc(sizeof(*loop));
+    pthread_condattr_t attributes;
+    loop->options = *options;
+    loop->wanted = options->config;
+    struct sr_controller_options controller = describe_controller(loop);
     loop->controller = sr_controller_new(&controller);
     sr_check(pthread_condattr_init(&attributes) == 0);
     sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
@@ -255,4 +269,9 @@ void sr_controller_loop_stop(struct sr_controller_loop *loop)
 const struct sr_controller *sr_controller_loop_controller(const struct sr_controller_loop *loop)
 {
     return loop->controller;
+}
+
+void sr_controller_loop_configure(struct sr_controller_loop *loop, const struct sr_config *config)
+{
+    loop->wanted = config;
 }

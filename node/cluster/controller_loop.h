@@ -31,4 +31,7 @@ sr_controller_loop_start(const struct sr_controller_loop_options *options);
 void sr_controller_loop_stop(struct sr_controller_loop *loop);
 const struct sr_controller *sr_controller_loop_controller(const struct sr_controller_loop *loop);
 
+/* Use @config from the next round on. It must outlive the loop. Any thread. */
+void sr_controller_loop_configure(struct sr_controller_loop *loop, const struct sr_config *config);
+
 #endif

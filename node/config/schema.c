@@ -305,3 +305,8 @@ void sr_config_schema_free(struct sr_config *config)
     cyaml_config_t settings_used = settings(&complaint);
     cyaml_free(&settings_used, &config_value, config, 0);
 }
+
+const cyaml_schema_field_t *sr_config_schema_fields(void)
+{
+    return config_fields;
+}

@@ -34,4 +34,7 @@ int sr_config_complaint_explain(const struct sr_config_source *source,
                                 const struct complaint *complaint, cyaml_err_t code,
                                 struct sr_err *err);
 
+/* The fields of struct sr_config. */
+const cyaml_schema_field_t *sr_config_schema_fields(void);
+
 #endif

@@ -9,6 +9,7 @@
  *   DIR/state/    LMDB (storage/mvcc/store.h)
  *   DIR/incoming/ a snapshot that will replace the state (node/datadir/install.h)
  *   DIR/diverged  only after the leader had contradicted what was committed here: why
+ *   DIR/sealed    only while the node is sealed (node/datadir/seal_mark.h)
  *   DIR/drill/    the work directory of restore tests (node/backup/restore_tests.h)
  *
  * A new directory gets its parts in this order: subdirectories, keyring, format. Once its log has

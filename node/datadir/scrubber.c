@@ -29,6 +29,8 @@
 struct sr_scrubber {
     struct sr_scrubber_options options;
     struct sr_scrub_progress progress;
+    _Atomic uint64_t interval_ms;
+    _Atomic uint64_t bytes_per_second;
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t wake;
@@ -53,16 +55,21 @@ static void report(struct sr_scrubber *scrubber, uint64_t bytes)
                     progress->completed_ms);
 }
 
+static uint64_t look_every_ns(const struct sr_scrubber *scrubber)
+{
+    uint64_t interval_ms = scrubber->interval_ms;
+    return (interval_ms < LOOK_EVERY_MS ? interval_ms : LOOK_EVERY_MS) * NS_PER_MS;
+}
+
 /* A date in the future is due too: a clock that was wrong once must not put off the next pass. */
 static bool wait_until_due(struct sr_scrubber *scrubber)
 {
     struct sr_scrub_progress *progress = &scrubber->progress;
-    uint64_t interval_ms = scrubber->options.config->storage.scrub_interval_ms;
-    uint64_t look_ms = interval_ms < LOOK_EVERY_MS ? interval_ms : LOOK_EVERY_MS;
-    while (!progress->runs && rest_until(scrubber, sr_clock_monotonic_ns() + look_ms * NS_PER_MS)) {
+    while (!progress->runs &&
+           rest_until(scrubber, sr_clock_monotonic_ns() + look_every_ns(scrubber))) {
         uint64_t now_ms = sr_clock_wall_ms();
-        progress->runs =
-            now_ms < progress->completed_ms || now_ms - progress->completed_ms >= interval_ms;
+        progress->runs = now_ms < progress->completed_ms ||
+                         now_ms - progress->completed_ms >= scrubber->interval_ms;
     }
     return progress->runs;
 }
@@ -79,7 +86,7 @@ static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err
                    ? status
                    : sr_err_prefix(err, "scrub of the raft log");
     }
-    uint64_t share = options->config->storage.scrub_bytes_per_second / 8;
+    uint64_t share = scrubber->bytes_per_second / 8;
     int status = sr_scrub_slice(options->store, &progress->store,
                                 share < SLICE_BYTES_MAX ? share : SLICE_BYTES_MAX, ret_bytes, err);
     if (status == SR_OK) {
@@ -91,7 +98,6 @@ static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err
 /* Go on with the pass. SR_OK: it is complete. SR_AGAIN: the thread is to end. */
 static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
 {
-    uint64_t rate = scrubber->options.config->storage.scrub_bytes_per_second;
     uint64_t note_ns = 0;
     uint64_t next_ns = 0;
     while (rest_until(scrubber, next_ns)) {
@@ -107,7 +113,7 @@ static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
             note_ns = began_ns + NOTE_EVERY_NS;
         }
         report(scrubber, bytes);
-        next_ns = began_ns + (later ? RETRY_NS : bytes * NS_PER_S / rate);
+        next_ns = began_ns + (later ? RETRY_NS : bytes * NS_PER_S / scrubber->bytes_per_second);
     }
     return SR_AGAIN;
 }
@@ -147,6 +153,7 @@ struct sr_scrubber *sr_scrubber_start(const struct sr_scrubber_options *options)
     pthread_condattr_t monotonic;
 
     scrubber->options = *options;
+    sr_scrubber_configure(scrubber, options->config);
     sr_scrub_file_read(options->state_dir, &scrubber->progress);
     if (sr_store_durable_index(options->store) == 0) { /* a new node has nothing unchecked */
         scrubber->progress.completed_ms = sr_clock_wall_ms();
@@ -175,4 +182,10 @@ void sr_scrubber_stop(struct sr_scrubber *scrubber)
     pthread_cond_destroy(&scrubber->wake);
     pthread_mutex_destroy(&scrubber->mutex);
     sr_free(scrubber);
+}
+
+void sr_scrubber_configure(struct sr_scrubber *scrubber, const struct sr_config *config)
+{
+    scrubber->interval_ms = config->storage.scrub_interval_ms;
+    scrubber->bytes_per_second = config->storage.scrub_bytes_per_second;
 }

@@ -27,4 +27,7 @@ struct sr_scrubber *sr_scrubber_start(const struct sr_scrubber_options *options)
 /* Wait for the slice that runs, note how far the pass is, and free @scrubber. NULL is fine. */
 void sr_scrubber_stop(struct sr_scrubber *scrubber);
 
+/* Take rate and interval of @config, within a minute. Any thread. */
+void sr_scrubber_configure(struct sr_scrubber *scrubber, const struct sr_config *config);
+
 #endif

@@ -9,7 +9,7 @@
 #include <stddef.h>
 
 /* Raise the limit of this process so that @clients connections fit beside the rest. The hard limit
- * bounds it. It is never lowered. Call it once, at the start. */
+ * bounds it. It is never lowered. */
 void sr_descriptors_raise(size_t clients);
 /* How many of @clients connections fit beside the rest. The log warns when not all of them do. */
 size_t sr_descriptors_for(size_t clients);

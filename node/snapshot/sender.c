@@ -293,3 +293,8 @@ sr_snapshot_sender_metrics(const struct sr_snapshot_sender *sender)
 {
     return &sender->metrics;
 }
+
+void sr_snapshot_sender_set_rate(struct sr_snapshot_sender *sender, uint64_t bytes_per_second)
+{
+    sr_rate_set(&sender->rate, bytes_per_second);
+}

@@ -42,4 +42,7 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
 const struct sr_snapshot_sender_metrics *
 sr_snapshot_sender_metrics(const struct sr_snapshot_sender *sender);
 
+/* Change the limit, also of transfers that run. Any thread. */
+void sr_snapshot_sender_set_rate(struct sr_snapshot_sender *sender, uint64_t bytes_per_second);
+
 #endif

@@ -142,3 +142,8 @@ sr_snapshots_receiver_metrics(const struct sr_snapshots *snapshots)
 {
     return sr_snapshot_receiver_metrics(atomic_load(&snapshots->receiver));
 }
+
+void sr_snapshots_configure(struct sr_snapshots *snapshots, const struct sr_config *config)
+{
+    sr_snapshot_sender_set_rate(snapshots->sender, config->image.bytes_per_second);
+}

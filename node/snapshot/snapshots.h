@@ -45,4 +45,7 @@ sr_snapshots_sender_metrics(const struct sr_snapshots *snapshots);
 const struct sr_snapshot_receiver_metrics *
 sr_snapshots_receiver_metrics(const struct sr_snapshots *snapshots);
 
+/* Take the rate of @config. Any thread. */
+void sr_snapshots_configure(struct sr_snapshots *snapshots, const struct sr_config *config);
+
 #endif

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Makes one call of strongroom.v1.Node at every member, all at once. It begins with the endpoints,
+ * and each answer names the members. So a node that hangs delays no other, and one that lies hides
+ * none that another knows of.
+ */
+#ifndef SR_CLIENT_CLI_EVERYONE_H
+#define SR_CLIENT_CLI_EVERYONE_H
+
+#include <pthread.h>
+
+#include "client/cli/remote.h"
+#include "proto/node.pb-c.h"
+
+#define EVERYONE_MAX 256
+
+/* One address. */
+struct visit {
+    struct everyone *everyone;
+    char *url;
+    uint64_t id;                    /* of its member; 0: not known */
+    const char *name;               /* likewise, or else the URL */
+    const ProtobufCMessage *answer; /* NULL: err says why */
+    struct sr_err err;
+    bool is_repeat; /* another visit tells what became of its member */
+    struct sr_remote remote;
+    pthread_t thread;
+};
+
+struct everyone {
+    struct sr_remote *remote; /* with its command set */
+    const char *method;
+    const ProtobufCMessage *request;
+    const ProtobufCMessageDescriptor *answer; /* has the fields header and members */
+    bool only_endpoints;
+    /* Called on the thread of a visit after its answer. It may take the answer back. Or NULL. */
+    void (*then)(struct visit *visit);
+    /* The rest begins as zeros. */
+    struct visit *visits[EVERYONE_MAX]; /* by name, in the end */
+    size_t count;
+};
+
+#define EVERYONE_HELP                                                                              \
+    "  --only               call the endpoints alone, not all members\n" REMOTE_HELP
+
+/* Read the command line, with --reason unless @ret_reason is NULL, and open the remote. Returns the
+ * exit code. Close @everyone in any case. */
+int everyone_open(int argc, char **argv, void (*print_help)(void), struct everyone *everyone,
+                  char **ret_reason);
+/* Returns when all have answered, or their time is over. */
+void everyone_call(struct everyone *everyone);
+void everyone_close(struct everyone *everyone);
+
+#endif

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * How the daemon ends: its exit codes, and its last words after a crash.
+ */
+#ifndef SR_NODE_CRASH_H
+#define SR_NODE_CRASH_H
+
+/* Exit codes tell a supervisor whether a restart can help. */
+enum {
+    EXIT_STOPPED = 0,
+    EXIT_FAILED = 1,
+    EXIT_CONFIG = 2,
+    EXIT_REMOVED = 3,
+    EXIT_DAMAGED = 4,
+    EXIT_DISK = 5,
+    EXIT_DIVERGED = 6
+};
+
+/* Handle SIGBUS, SIGSEGV and SIGABRT from now on. */
+void sr_crash_handle(void);
+/* After a crash the next start checks all data in @dir, which is borrowed. NULL: none is in use. */
+void sr_crash_suspects(const char *dir);
+
+#endif

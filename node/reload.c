@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * First everything that can fail is read and opened beside what runs. Then each part is given the
+ * new configuration. The old one stays in memory, so its readers need no lock.
+ */
+#include "node/reload.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "node/net/descriptors.h"
+#include "node/node_internal.h"
+#include "node/preflight.h"
+#include "node/systemd.h"
+
+#define LIST_BYTES 400
+
+/* What one reload has put in force. */
+struct generation {
+    struct sr_config *file;
+    struct sr_config_merged merged;
+    struct sr_service_context services;
+    struct generation *older;
+};
+
+/* What is not NULL at the end was not used. */
+struct prepared {
+    struct generation *generation;
+    struct sr_backups_setup *backups;
+    struct sr_tls_bundle *bundles[SR_PORT_COUNT];
+};
+
+static const char *config_path;
+static const struct sr_config *first;
+static struct generation *newest;
+static struct sr_admin_reloads results;
+
+void sr_reload_open(const char *path, const struct sr_config *config)
+{
+    config_path = path;
+    first = config;
+}
+
+const struct sr_config *sr_reload_config(void)
+{
+    return newest != NULL ? &newest->merged.config : first;
+}
+
+static void free_generations(struct generation *generation)
+{
+    while (generation != NULL) {
+        struct generation *older = generation->older;
+        sr_config_free(generation->file);
+        sr_free(generation);
+        generation = older;
+    }
+}
+
+void sr_reload_close(void)
+{
+    free_generations(newest);
+    newest = NULL;
+}
+
+const struct sr_admin_reloads *sr_reload_results(void)
+{
+    return &results;
+}
+
+static int prepare(struct sr_node *node, struct prepared *prepared,
+                   struct sr_config_changes *changes, struct sr_err *err)
+{
+    struct generation *generation = prepared->generation = sr_zalloc(sizeof(*generation));
+    int status = sr_config_load(config_path, &generation->file, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_config_merge(node->config, generation->file, &generation->merged, changes);
+    if (sr_settings_have(&changes->need_restart, "data_dir")) {
+        return sr_err_set(err, SR_INVALID, "data_dir: it cannot change while the node runs");
+    }
+    /* The master key need not be at hand while the node runs. */
+    if (sr_preflight(generation->file, sr_settings_have(&changes->taken, "kek_"), err) > 0) {
+        return SR_INVALID;
+    }
+    const struct sr_config *config = &generation->merged.config;
+    status = sr_renewal_load(config, prepared->bundles, err);
+    return status == SR_OK ? sr_backups_prepare(node->backups, config, &prepared->backups, err)
+                           : status;
+}
+
+static void configure(struct sr_node *node, struct generation *generation)
+{
+    const struct sr_config *config = node->config = &generation->merged.config;
+    generation->older = newest;
+    newest = generation;
+    results.zone = sr_config_self(config)->zone;
+    sr_log_set(config->log.level, config->log.format);
+    sr_descriptors_raise(config->client.connections_max);
+    sr_rpc_set_connections_max(node->rpc, sr_descriptors_for(config->client.connections_max));
+    sr_node_configure_services(node, &generation->services);
+    sr_controller_loop_configure(node->controller, config);
+    sr_snapshots_configure(node->snapshots, config);
+    sr_scrubber_configure(node->scrubber, config);
+}
+
+/* Only the first step can fail. */
+static int commit(struct sr_node *node, struct prepared *prepared, struct sr_settings *taken,
+                  struct sr_err *err)
+{
+    bool renewed[SR_PORT_COUNT] = {false};
+    int status = sr_certificates_replace(node->certificates, prepared->bundles, renewed, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    if (sr_backups_keys_differ(node->backups, prepared->backups) &&
+        !sr_settings_have(taken, "offsite.recovery_keys")) {
+        sr_settings_add(taken, "offsite.recovery_keys");
+    }
+    if (taken->count > 0) {
+        configure(node, prepared->generation);
+        prepared->generation = NULL;
+    }
+    if (sr_settings_have(taken, "offsite")) {
+        sr_backups_switch(node->backups, prepared->backups);
+        prepared->backups = NULL;
+    }
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        char name[SR_SETTING_BYTES];
+        (void)snprintf(name, sizeof(name), "%s.tls", sr_port_name(i));
+        if (renewed[i] && !sr_settings_have(taken, name)) {
+            sr_settings_add(taken, name);
+        }
+    }
+    return SR_OK;
+}
+
+static const char *join_names(const struct sr_settings *settings, char out[LIST_BYTES])
+{
+    out[0] = '\0';
+    for (size_t i = 0; i < settings->count; i++) {
+        size_t used = strlen(out);
+        (void)snprintf(out + used, LIST_BYTES - used, "%s%.63s", i > 0 ? " " : "",
+                       settings->names[i]);
+    }
+    return out;
+}
+
+static void tell(int status, const struct sr_config_changes *changes, const struct sr_err *err)
+{
+    char taken[LIST_BYTES];
+    char left[LIST_BYTES];
+    results.is_refused = status != SR_OK;
+    if (status != SR_OK) {
+        sr_log(SR_LOG_ERROR, "node", "reload refused, nothing has changed", "reason=\"%s\"",
+               err->text);
+        sr_systemd_notify("STATUS=running; the last reload was refused");
+        return;
+    }
+    results.need_restart = (unsigned)changes->need_restart.count;
+    sr_log(changes->need_restart.count > 0 ? SR_LOG_WARN : SR_LOG_INFO, "node", "reloaded",
+           "changed=\"%s\" needs_restart=\"%s\"", join_names(&changes->taken, taken),
+           join_names(&changes->need_restart, left));
+    sr_systemd_notify("STATUS=running");
+}
+
+int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, struct sr_err *err)
+{
+    struct prepared prepared = {0};
+    pthread_mutex_lock(&node->reloading);
+    int status = node->stopping ? sr_err_set(err, SR_CLOSED, "the node is stopping")
+                                : prepare(node, &prepared, changes, err);
+    status = status == SR_OK ? commit(node, &prepared, &changes->taken, err) : status;
+    if (status != SR_OK) {
+        changes->taken.count = changes->need_restart.count = 0;
+    }
+    tell(status, changes, err);
+    sr_renewal_unload(prepared.bundles);
+    sr_backups_discard(prepared.backups);
+    free_generations(prepared.generation);
+    pthread_mutex_unlock(&node->reloading);
+    return status;
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Seals this process (decision 0065). A thread of its own does it, and waits for no other thread,
+ * no disk and no member.
+ */
+#ifndef SR_NODE_SEAL_SEAL_H
+#define SR_NODE_SEAL_SEAL_H
+
+#include <stdatomic.h>
+
+#include "node/datadir/seal_mark.h"
+
+/* In the environment of the program that follows. */
+#define SR_SEAL_DIR_VARIABLE  "STRONGROOM_SEALED_DIR"
+#define SR_SEAL_NOTE_VARIABLE "STRONGROOM_SEALED_NOTE"
+/* A note begins with this once the audit has it. */
+#define SR_SEAL_RECORDED "recorded "
+/* How long the answer and the audit entry have, before the process ends. */
+#define SR_SEAL_GRACE_MS 300
+
+/* Start the thread. From now on SIGUSR2 seals. @argv is that of main. Call it once. */
+void sr_seal_arm(char **argv, const char *data_dir);
+/* Begin, unless that has happened. Returns at once. Any thread. */
+void sr_seal_begin(const char *actor, const char *reason);
+/* True from then on. */
+const atomic_bool *sr_seal_flag(void);
+/* Who began it, when and why. NULL: nobody has, or the audit knows it already. Any thread. */
+const char *sr_seal_unrecorded(void);
+/* The audit has taken that. */
+void sr_seal_set_recorded(void);
+/* Go back to the seal of @note at once, after an unseal has failed. */
+_Noreturn void sr_seal_again(const char *note);
+/* Call it before the process ends: a seal that has begun must outlast it. */
+void sr_seal_finish(void);
+
+#endif

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Whatever fails here is tried again. To end would invite a restart, and the mark that keeps a
+ * restart sealed may be just what is missing.
+ */
+#include "node/seal/sealed.h"
+
+#include <dirent.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "node/admin/renewal.h"
+#include "node/datadir/datadir.h"
+#include "node/datadir/lock.h"
+#include "node/seal/seal.h"
+
+#define TICK_MS             200
+#define REQUEST_MS          2000
+#define TICKS_PER_COMPLAINT 300
+
+static struct {
+    bool is_resumed;
+    bool is_marked;
+    char dir[PATH_MAX];
+    char note[SR_SEAL_NOTE_BYTES];
+    struct sr_config *config; /* what the admin port borrows */
+    struct sr_admin *admin;
+    int lock;
+    int listener;
+    int caller; /* waits for the outcome of its unseal */
+    struct ucred who;
+} sealed = {.lock = -1, .listener = -1, .caller = -1};
+
+/* Commands that fetch keys and credentials lead process groups of their own. The wiper does not. */
+static void kill_commands(void)
+{
+    DIR *all = opendir("/proc");
+    for (struct dirent *entry = NULL; all != NULL && (entry = readdir(all)) != NULL;) {
+        pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        siginfo_t info;
+        if (pid > 1 && waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0) {
+            (void)kill(-pid, SIGKILL);
+        }
+    }
+    if (all != NULL) {
+        closedir(all);
+    }
+}
+
+bool sr_sealed_resume(const char *program)
+{
+    const char *dir = getenv(SR_SEAL_DIR_VARIABLE);
+    const char *note = getenv(SR_SEAL_NOTE_VARIABLE);
+    if (dir == NULL || note == NULL) {
+        return false;
+    }
+    (void)snprintf(sealed.dir, sizeof(sealed.dir), "%s", dir);
+    (void)snprintf(sealed.note, sizeof(sealed.note), "%s", note);
+    unsetenv(SR_SEAL_DIR_VARIABLE);
+    unsetenv(SR_SEAL_NOTE_VARIABLE);
+    closefrom(3); /* LMDB and curl leave some open */
+    kill_commands();
+    (void)prctl(PR_SET_NAME, basename(program)); /* or it is "exe" */
+    sealed.is_resumed = true;
+    return true;
+}
+
+bool sr_sealed_is(const struct sr_config *config)
+{
+    if (!sealed.is_resumed) {
+        (void)snprintf(sealed.dir, sizeof(sealed.dir), "%s", config->data_dir);
+    }
+    return sealed.is_resumed || sr_seal_is_marked(sealed.dir, sealed.note);
+}
+
+/* ---- Waiting ---- */
+
+static int open_port(const struct sr_config *config, struct sr_err *err)
+{
+    struct sr_tls_files tls = {0};
+    struct sr_admin_options options = {.listen = config->admin.listen,
+                                       .open_probes = config->admin.open_probes,
+                                       .node_name = config->name,
+                                       .zone = sr_config_self(config)->zone,
+                                       .cluster_name = config->cluster.name,
+                                       .is_sealed = true};
+    if (config->admin.tls != NULL) {
+        tls = sr_tls_files_of(config->admin.tls);
+        options.tls = &tls;
+    }
+    (void)sr_datadir_identity(sealed.dir, &options.cluster_id, &options.member_id,
+                              &(struct sr_err){0});
+    return sr_admin_start(&options, &sealed.admin, err);
+}
+
+/* Get what is still missing. @err has the last failure. */
+static void set_up(const char *path, struct sr_err *err)
+{
+    if (sealed.admin == NULL &&
+        (sealed.config != NULL || sr_config_load(path, &sealed.config, err) == SR_OK)) {
+        (void)open_port(sealed.config, err);
+    }
+    sealed.is_marked = sealed.is_marked || sr_seal_mark(sealed.dir, sealed.note, err) == SR_OK;
+    if (sealed.listener < 0 &&
+        (sealed.lock >= 0 || sr_datadir_lock(sealed.dir, &sealed.lock, err) == SR_OK)) {
+        sealed.listener = sr_unseal_socket(sealed.dir, true);
+        if (sealed.listener < 0) {
+            sr_err_errno(err, SR_IO, -sealed.listener, "listen on %s/unseal", sealed.dir);
+        }
+    }
+}
+
+static bool is_readable(int fd, int timeout_ms)
+{
+    return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms) > 0;
+}
+
+static void answer(const char *text)
+{
+    (void)send(sealed.caller, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT);
+    close(sealed.caller);
+    sealed.caller = -1;
+}
+
+/* True: somebody who may wants the node unsealed, and @ret has its configuration. */
+static bool take_request(const char *path, struct sr_config **ret)
+{
+    char request[sizeof(SR_UNSEAL_REQUEST) + 1] = "";
+    struct sr_err err = {0};
+    sealed.caller = accept4(sealed.listener, NULL, NULL, SOCK_CLOEXEC);
+    if (sealed.caller < 0) {
+        return false;
+    }
+    if (!is_readable(sealed.caller, REQUEST_MS) ||
+        recv(sealed.caller, request, sizeof(request) - 1, MSG_DONTWAIT) <= 0 ||
+        strcmp(request, SR_UNSEAL_REQUEST) != 0) {
+        answer("not a request");
+    } else if (getsockopt(sealed.caller, SOL_SOCKET, SO_PEERCRED, &sealed.who,
+                          &(socklen_t){sizeof(sealed.who)}) != 0 ||
+               (sealed.who.uid != 0 && sealed.who.uid != geteuid())) {
+        answer("only root and the user of the node may unseal it");
+    } else if (sr_config_load(path, ret, &err) != SR_OK) {
+        answer(err.text);
+    }
+    return sealed.caller >= 0;
+}
+
+int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_bool *stop,
+                   struct sr_err *err)
+{
+    if (!sealed.is_resumed && sr_datadir_lock(sealed.dir, &sealed.lock, err) == SR_REFUSED) {
+        return SR_REFUSED;
+    }
+    sealed.config = *config;
+    *config = NULL;
+    sr_log(SR_LOG_ERROR, "node", "sealed",
+           "note=\"%s\" advice=\"when the threat is over, run strongroom unseal here\"",
+           sealed.note);
+    for (unsigned ticks = 0; ticks == 0 || !*stop; ticks++) {
+        struct sr_err missing = {0};
+        set_up(path, &missing);
+        if (missing.status != SR_OK && ticks % TICKS_PER_COMPLAINT == 2) {
+            sr_log(SR_LOG_ERROR, "node", "sealed, but not ready to wait", "reason=\"%s\"",
+                   missing.text);
+        }
+        bool is_asked = is_readable(sealed.listener, TICK_MS);
+        while (waitpid(-1, NULL, WNOHANG) > 0) {
+        }
+        if (is_asked && take_request(path, config)) {
+            close(sealed.listener);
+            close(sealed.lock);
+            return SR_OK;
+        }
+    }
+    sr_sealed_close_port();
+    return SR_CLOSED;
+}
+
+/* ---- Unsealing ---- */
+
+void sr_sealed_close_port(void)
+{
+    sr_admin_stop(sealed.admin);
+    sr_config_free(sealed.config);
+    sealed.admin = NULL;
+    sealed.config = NULL;
+}
+
+void sr_sealed_answer(const struct sr_err *failure)
+{
+    struct sr_err err = {0};
+    if (sealed.caller < 0) {
+        return;
+    }
+    if (failure == NULL && sr_seal_unmark(sealed.dir, &err) != SR_OK) {
+        failure = &err;
+    }
+    if (failure != NULL) { /* the start may have had keys already */
+        sr_log(SR_LOG_ERROR, "node", "not unsealed", "uid=%u reason=\"%s\"", sealed.who.uid,
+               failure->text);
+        answer(failure->text);
+        sr_log_finish();
+        sr_seal_again(sealed.note);
+    }
+    sr_log(SR_LOG_WARN, "node", "unsealed", "uid=%u", sealed.who.uid);
+    answer(SR_UNSEAL_DONE);
+}

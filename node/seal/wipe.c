@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * execve gives a process fresh memory, but two things are missing. The kernel frees the old pages
+ * without clearing them. And it waits for all threads to die, which one on a hung disk does not.
+ *
+ * So a second process, the wiper, shares the old memory and overwrites it. It must not begin while
+ * a thread can still run: that one would go on to write records under a key of zeros.
+ */
+#include "node/seal/wipe.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/thread.h"
+
+#define STACK_BYTES (64 * 1024)
+#define LOOK_MS     100
+/* After so many looks, execve itself is taken to hang. */
+#define LOOKS_MAX 5
+
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define HAS_WIPER false /* a sanitizer cannot lose its own memory */
+#else
+#define HAS_WIPER true
+#endif
+
+struct wiper {
+    int pipe[2]; /* it ends when execve is done */
+    pid_t process;
+    _Atomic pid_t canary; /* an idle thread: once it is dead, the kernel has killed all */
+    uintptr_t own_start;  /* the stack of the calling thread, with the wiper's own in it */
+    size_t own_bytes;
+    size_t page_bytes;
+    long descriptors_max;
+};
+
+/* ---- In the wiper. It has no heap, and takes no lock. ---- */
+
+static void wipe_range(const struct wiper *wiper, uintptr_t at, uintptr_t end)
+{
+    unsigned char resident[1024];
+    while (at < end) {
+        size_t count = (end - at) / wiper->page_bytes;
+        count = count < sizeof(resident) ? count : sizeof(resident);
+        if (syscall(SYS_mincore, at, count * wiper->page_bytes, resident) != 0) {
+            return;
+        }
+        for (size_t i = 0; i < count; i++, at += wiper->page_bytes) {
+            if ((resident[i] & 1) != 0 && at - wiper->own_start >= wiper->own_bytes) {
+                explicit_bzero((void *)at,
+                               wiper->page_bytes); /* NOLINT(performance-no-int-to-ptr) */
+            }
+        }
+    }
+}
+
+/* Wipe the private memory that has no file behind it, where its VmFlags have @flag. */
+static void wipe_memory(const struct wiper *wiper, const char *flag)
+{
+    int fd = (int)syscall(SYS_openat, AT_FDCWD, "/proc/self/smaps", O_RDONLY);
+    char piece[4096];
+    char line[160];
+    size_t used = 0;
+    uintptr_t start = 0;
+    uintptr_t end = 0;
+    for (long got = 0; (got = syscall(SYS_read, fd, piece, sizeof(piece))) > 0;) {
+        for (long i = 0; i < got; i++) {
+            line[used] = piece[i];
+            if (piece[i] != '\n') {
+                used += used + 1 < sizeof(line);
+                continue;
+            }
+            line[used] = '\0';
+            used = 0;
+            if (strstr(line, " rw-p 00000000 00:00 0") != NULL) {
+                char *rest = NULL;
+                start = strtoul(line, &rest, 16);
+                end = strtoul(rest + 1, NULL, 16);
+            } else if (strncmp(line, "VmFlags:", 8) == 0) {
+                wipe_range(wiper, start, strstr(line, flag) != NULL ? end : start);
+                start = end = 0;
+            }
+        }
+    }
+}
+
+static bool is_exec_done(int timeout_ms)
+{
+    return poll(&(struct pollfd){.fd = 0, .events = POLLIN}, 1, timeout_ms) > 0;
+}
+
+/* True: execve is done. False: it is stuck, but no thread will run our code again. */
+static bool wait_for_threads(const struct wiper *wiper)
+{
+    for (int looks = 1; !is_exec_done(LOOK_MS); looks++) {
+        if (syscall(SYS_tgkill, wiper->process, wiper->canary, 0) != 0) {
+            return is_exec_done(LOOK_MS);
+        }
+        if (looks == LOOKS_MAX) {
+            kill(wiper->process, SIGKILL);
+        }
+    }
+    return true;
+}
+
+static int run_wiper(void *arg)
+{
+    const struct wiper *wiper = arg;
+    close(wiper->pipe[1]);
+    dup2(wiper->pipe[0], 0);
+    if (!wait_for_threads(wiper)) {
+        for (int fd = 3; fd < wiper->descriptors_max; fd++) {
+            (void)shutdown(fd, SHUT_RDWR);
+        }
+    }
+    closefrom(1);
+    /* First what stays out of core dumps: keys and memtables. The rest has to wait for a stuck
+     * thread, since the disk may yet take the buffer that it is writing. */
+    wipe_memory(wiper, " dd");
+    while (!is_exec_done(-1)) {
+    }
+    wipe_memory(wiper, "");
+    return 0;
+}
+
+/* ---- In the node ---- */
+
+static void *run_canary(void *arg)
+{
+    ((struct wiper *)arg)->canary = gettid();
+    for (;;) {
+        pause();
+    }
+    return NULL;
+}
+
+/* If the system has no thread or descriptor left, execve alone has to do. */
+static void start_wiper(struct wiper *wiper, char *stack_top)
+{
+    pthread_t canary;
+    pthread_attr_t attributes;
+    void *own = NULL;
+    if (pipe2(wiper->pipe, O_CLOEXEC) != 0 ||
+        pthread_getattr_np(pthread_self(), &attributes) != 0 ||
+        pthread_attr_getstack(&attributes, &own, &wiper->own_bytes) != 0 ||
+        sr_thread_start(&canary, run_canary, wiper) != 0) {
+        return;
+    }
+    while (wiper->canary == 0) {
+        usleep(100);
+    }
+    long limit = sysconf(_SC_OPEN_MAX);
+    wiper->descriptors_max = limit < 1 << 20 ? limit : 1 << 20;
+    wiper->own_start = (uintptr_t)own;
+    wiper->process = getpid();
+    wiper->page_bytes = (size_t)sysconf(_SC_PAGESIZE);
+    (void)clone(run_wiper, stack_top, CLONE_VM | SIGCHLD, wiper);
+}
+
+void sr_wipe_and_exec(char *const argv[], char *const envp[], int exit_code)
+{
+    static const char text[] =
+        "level=fatal part=node msg=\"sealed, but cannot run itself again\"\n";
+    _Alignas(16) char stack[STACK_BYTES];
+    struct wiper wiper = {0};
+    if (HAS_WIPER) {
+        start_wiper(&wiper, stack + sizeof(stack));
+    }
+    execve("/proc/self/exe", argv, envp);
+    sr_log_last_words(text, sizeof(text) - 1);
+    _exit(exit_code);
+}
