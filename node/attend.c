@@ -1,9 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the main thread does while the node runs.
+ * What the main thread does while the node runs: it reloads at SIGHUP, and tells the audit of
+ * seals, unseals and reloads.
  */
+#include <time.h>
+
+#include "node/datadir/unrecorded.h"
 #include "node/node_internal.h"
 #include "node/reload.h"
+#include "node/seal/seal.h"
+
+#define RECORD_TIMEOUT_MS 3000
 
 void sr_node_ask_stop(struct sr_node *node)
 {
@@ -17,6 +24,24 @@ void sr_node_ask_reload(struct sr_node *node)
     sem_post(&node->wake);
 }
 
+static bool record(void *arg, const char *operation, const char *detail)
+{
+    struct sr_node *node = arg;
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    return info.leader != 0 && !node->is_stop_asked &&
+           sr_proposer_audit(node->proposer, operation, detail, node->pages.node_name,
+                             RECORD_TIMEOUT_MS) == SR_API_NONE;
+}
+
+static void wait_a_second(sem_t *wake)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec++;
+    (void)sem_clockwait(wake, CLOCK_MONOTONIC, &until);
+}
+
 void sr_node_attend(struct sr_node *node)
 {
     while (!node->is_stop_asked && !node->restarting && node->failure != FAILURE_KNOWN) {
@@ -24,6 +49,15 @@ void sr_node_attend(struct sr_node *node)
             struct sr_config_changes changes = {0};
             (void)sr_node_reload(node, &changes, &(struct sr_err){0}); /* it logs */
         }
-        (void)sem_wait(&node->wake);
+        bool is_drained = sr_unrecorded_drain(node->dir.path, record, node);
+        const char *seal = sr_seal_unrecorded();
+        if (is_drained && seal != NULL && record(node, "node.seal", seal)) {
+            sr_seal_set_recorded();
+        }
+        if (is_drained) {
+            (void)sem_wait(&node->wake);
+        } else {
+            wait_a_second(&node->wake);
+        }
     }
 }

@@ -9,12 +9,13 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "node/datadir/unrecorded.h"
 #include "node/net/descriptors.h"
 #include "node/node_internal.h"
 #include "node/preflight.h"
 #include "node/systemd.h"
 
-#define LIST_BYTES 400
+#define LIST_BYTES 900
 
 /* What one reload has put in force. */
 struct generation {
@@ -165,6 +166,22 @@ static void tell(int status, const struct sr_config_changes *changes, const stru
     sr_systemd_notify("STATUS=running");
 }
 
+/* The reload stands even if this fails: it may be what revokes a certificate. */
+static void note_for_audit(struct sr_node *node, const struct sr_settings *taken)
+{
+    char now[SR_UNRECORDED_TIME_BYTES];
+    char names[LIST_BYTES];
+    char detail[sizeof(now) + sizeof(names) + 2];
+    struct sr_err err = {0};
+    (void)snprintf(detail, sizeof(detail), "%s: %s", sr_unrecorded_now(now),
+                   join_names(taken, names));
+    if (sr_unrecorded_add(node->dir.path, false, "node.reload", detail, &err) != SR_OK) {
+        sr_log(SR_LOG_ERROR, "node", "the audit will not have this reload", "reason=\"%s\"",
+               err.text);
+    }
+    sem_post(&node->wake);
+}
+
 int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, struct sr_err *err)
 {
     struct prepared prepared = {0};
@@ -176,6 +193,9 @@ int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, stru
         changes->taken.count = changes->need_restart.count = 0;
     }
     tell(status, changes, err);
+    if (changes->taken.count > 0) {
+        note_for_audit(node, &changes->taken);
+    }
     sr_renewal_unload(prepared.bundles);
     sr_backups_discard(prepared.backups);
     free_generations(prepared.generation);

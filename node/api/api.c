@@ -117,7 +117,7 @@ static const struct service_method methods[] = {
      &etcdserverpb__auth_role_revoke_permission_request__descriptor, service_auth_change, ROOT},
     {"/strongroom.v1.Node/Seal", &strongroom__v1__seal_request__descriptor, service_seal, OPEN},
     {"/strongroom.v1.Node/Reload", &strongroom__v1__reload_request__descriptor, service_reload,
-     ON_ANY | GUARDED},
+     ON_ANY | GUARDED | NOTED},
     {"/strongroom.v1.Node/TlsStatus", &strongroom__v1__tls_status_request__descriptor,
      service_tls_status, ON_ANY | GUARDED},
     {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,

@@ -6,7 +6,9 @@
 
 #include <string.h>
 
+#include "node/api/audit.h"
 #include "node/api/job.h"
+#include "node/api/method.h"
 #include "node/net/certificates.h"
 
 #define REASON_BYTES_MAX 200
@@ -89,6 +91,9 @@ void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMes
     if (strlen(reason) > REASON_BYTES_MAX) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: reason: longer than 200 bytes");
         return;
+    }
+    if (!atomic_load(service->context->sealing)) { /* the command asks until the port is closed */
+        (void)service_audit_admits(service, call, message, NOTED);
     }
     service->context->seal(service->context->arg, call->actor, reason);
     Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;

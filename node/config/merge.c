@@ -28,6 +28,7 @@ static const char *const live[] = {
     "admin.tls.",
     "storage.keep_history_",
     "storage.scrub_",
+    "audit.",
     "login.",
     "image.",
     "offsite",

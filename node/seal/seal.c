@@ -9,13 +9,13 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "node/datadir/unrecorded.h"
 #include "node/seal/wipe.h"
 
 #define EXIT_NO_RESTART 2
@@ -45,10 +45,8 @@ static void begin_with(const char *text)
 void sr_seal_begin(const char *actor, const char *reason)
 {
     char text[SR_SEAL_NOTE_BYTES];
-    struct tm parts;
-    size_t used =
-        strftime(text, sizeof(text), "at %FT%TZ", gmtime_r(&(time_t){time(NULL)}, &parts));
-    (void)snprintf(text + used, sizeof(text) - used, " by %s%s%s", actor,
+    char now[SR_UNRECORDED_TIME_BYTES];
+    (void)snprintf(text, sizeof(text), "%s by %s%s%s", sr_unrecorded_now(now), actor,
                    *reason != '\0' ? ": " : "", reason);
     begin_with(text);
 }

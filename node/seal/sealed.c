@@ -19,6 +19,7 @@
 #include "node/admin/renewal.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/lock.h"
+#include "node/datadir/unrecorded.h"
 #include "node/seal/seal.h"
 
 #define TICK_MS             200
@@ -193,13 +194,33 @@ void sr_sealed_close_port(void)
     sealed.config = NULL;
 }
 
+/* Note the seal for the audit, unless that has it; and then this attempt to end it. */
+static int note_attempt(const struct sr_err *failure, struct sr_err *err)
+{
+    char text[SR_ERR_TEXT_MAX + 64];
+    char now[SR_UNRECORDED_TIME_BYTES];
+    if (strncmp(sealed.note, SR_SEAL_RECORDED, strlen(SR_SEAL_RECORDED)) != 0) {
+        int status = sr_unrecorded_add(sealed.dir, true, "node.seal", sealed.note, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        (void)snprintf(text, sizeof(text), SR_SEAL_RECORDED "%s", sealed.note);
+        memcpy(sealed.note, text, sizeof(sealed.note) - 1);
+    }
+    (void)snprintf(text, sizeof(text), "%s by uid %u%s%s", sr_unrecorded_now(now), sealed.who.uid,
+                   failure != NULL ? ": " : "", failure != NULL ? failure->text : "");
+    return sr_unrecorded_add(sealed.dir, failure == NULL,
+                             failure == NULL ? "node.unseal" : "node.unseal_failed", text, err);
+}
+
 void sr_sealed_answer(const struct sr_err *failure)
 {
     struct sr_err err = {0};
     if (sealed.caller < 0) {
         return;
     }
-    if (failure == NULL && sr_seal_unmark(sealed.dir, &err) != SR_OK) {
+    int status = note_attempt(failure, &err);
+    if (failure == NULL && (status != SR_OK || sr_seal_unmark(sealed.dir, &err) != SR_OK)) {
         failure = &err;
     }
     if (failure != NULL) { /* the start may have had keys already */

@@ -27,8 +27,9 @@
 
 #define STACK_BYTES (64 * 1024)
 #define LOOK_MS     100
-/* After so many looks, execve itself is taken to hang. */
-#define LOOKS_MAX 5
+/* execve itself may hang before it has killed a thread, on the disk of the binary. */
+#define LOOKS_TO_CUT  5
+#define LOOKS_TO_KILL 50
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define HAS_WIPER false /* a sanitizer cannot lose its own memory */
@@ -101,6 +102,13 @@ static bool is_exec_done(int timeout_ms)
     return poll(&(struct pollfd){.fd = 0, .events = POLLIN}, 1, timeout_ms) > 0;
 }
 
+static void cut_connections(const struct wiper *wiper)
+{
+    for (int fd = 3; fd < wiper->descriptors_max; fd++) {
+        (void)shutdown(fd, SHUT_RDWR);
+    }
+}
+
 /* True: execve is done. False: it is stuck, but no thread will run our code again. */
 static bool wait_for_threads(const struct wiper *wiper)
 {
@@ -108,7 +116,9 @@ static bool wait_for_threads(const struct wiper *wiper)
         if (syscall(SYS_tgkill, wiper->process, wiper->canary, 0) != 0) {
             return is_exec_done(LOOK_MS);
         }
-        if (looks == LOOKS_MAX) {
+        if (looks == LOOKS_TO_CUT) {
+            cut_connections(wiper);
+        } else if (looks == LOOKS_TO_KILL) {
             kill(wiper->process, SIGKILL);
         }
     }
@@ -121,9 +131,7 @@ static int run_wiper(void *arg)
     close(wiper->pipe[1]);
     dup2(wiper->pipe[0], 0);
     if (!wait_for_threads(wiper)) {
-        for (int fd = 3; fd < wiper->descriptors_max; fd++) {
-            (void)shutdown(fd, SHUT_RDWR);
-        }
+        cut_connections(wiper);
     }
     closefrom(1);
     /* First what stays out of core dumps: keys and memtables. The rest has to wait for a stuck

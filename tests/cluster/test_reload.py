@@ -4,6 +4,7 @@
 import shutil
 import signal
 
+import audited
 import pytest
 from ca_change import change_ca
 from cluster import wait_for
@@ -55,6 +56,18 @@ def test_settings_take_effect(node):
         node.process.send_signal(signal.SIGHUP)
         wait_for(lambda: 'changed="client.connections_max log.level"' in node.log(), "the reload")
         assert can_call(node) and "connections refused" not in node.log()
+
+
+def test_the_audit_begins_and_tells_of_reloads(node):
+    cluster = node.cluster
+    reload(node, {"audit.enabled": True})
+    audited.wait_on(cluster)
+    cluster.get("person/before")
+    reload(node, {"audit.enabled": True, "audit.reads": ["person/"]})
+    cluster.get("person/after")
+    assert [entry["keys"][0]["key"] for entry in audited.search(cluster, "--prefix", "person/")] == ["person/after"]
+    wait_for(lambda: any(entry["operation"] == "node.reload" and entry["detail"].endswith(": audit.reads")
+                         for entry in audited.search(cluster)), "the reload in the audit")
 
 
 def test_a_file_that_does_not_pass_changes_nothing(node):

@@ -10,6 +10,7 @@ import time
 from contextlib import closing, suppress
 from pathlib import Path
 
+import audited
 import disk
 import pytest
 import search
@@ -22,7 +23,7 @@ from test_disk_full import admin
 from test_systemd import hear, start_managed
 from workload import Workload
 
-SEALERS = {"cluster.sealers": ["app"]}
+SEALERS = {"cluster.sealers": ["app"], "audit.enabled": True}
 RECORD = "a diagnosis that nobody may see"
 
 
@@ -58,13 +59,20 @@ def children(node):
             for pid in path.read_text().split()]
 
 
+def wait_entry(node, operation, detail):
+    wait_for(lambda: any((entry["operation"], entry.get("certificate")) == (operation, node.name)
+                         and detail in entry["detail"]
+                         for entry in audited.search(node.cluster, "--user", node.name, nodes=[node])),
+             f"{operation} in the audit")
+
+
 @pytest.fixture
 def three(tmp_path):
     with closing(Cluster(tmp_path, 3)) as cluster:
         for node in cluster.nodes:
             configure(node, SEALERS)
         cluster.start()
-        cluster.wait_caught_up()
+        audited.wait_on(cluster)
         yield cluster
 
 
@@ -109,6 +117,9 @@ def test_sealed_under_load(three, record_property):
     for node in three.nodes:
         workload.check_end(node)
         assert "strongroom_sealed 0" in admin(node, "/metrics")[1]
+        wait_entry(node, "node.seal", "by app: a drill")
+        wait_entry(node, "node.unseal", f"by uid {os.getuid()}")
+    audited.verify(three)
     assert three.nodes[0].stop() == 0
     record_property("figures", f"{workload.writes} writes; the last answer {slowest:.2f} s after the command began")
     assert slowest < 1 or not SOAK  # the default run shares its machine
@@ -129,8 +140,11 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
     dead.start()
     wait_sealed(dead)
     unseal(last)
+    last.kill()  # before there is a majority
+    last.start()
     unseal(dead)
     three.wait_ready()
+    wait_entry(last, "node.seal", "by app")
 
 
 def test_it_is_a_permission_of_its_own(one_node):

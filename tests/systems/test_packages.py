@@ -22,6 +22,7 @@ ROUTINES = {
     "rolling-restart": {},
     "drain": {"before": {1: "while systemctl is-active strongroom; do sleep 0.1; done"}},
     "rebuild": {},
+    "reload": {},
     "change-address": {"before": {2: f"sed -i s/0.0.0.0:2380/0.0.0.0:2390/ {CONFIG}"},
                        "PEER_ADDRESS": "n2.example:2390"},
 }
@@ -103,6 +104,20 @@ def test_watchdog(site):
     node.run(f"test ! -e {DATA}/state/suspect; systemctl daemon-reload")
     wait_for(lambda: node.unit("ActiveState") == "active", "the restart")
     node.run("strongroom member wait n1", **CLIENT)
+
+
+def test_reload_and_seal(site):
+    node = site.nodes[0]
+    node.run("systemctl reload strongroom")
+    wait_for(lambda: 'msg="reloaded"' in node.run("journalctl -t strongroomd -n 20"), "the reload")
+    pid = node.unit("MainPID")
+    node.run("systemctl kill -s USR2 --kill-who=main strongroom")
+    wait_for(lambda: node.unit("StatusText") == "sealed", "the seal")
+    assert node.unit("MainPID") == pid
+    node.run(f"until test -S {DATA}/unseal; do sleep 0.1; done; rm {DATA}/sealed; kill -KILL {pid}")
+    wait_for(lambda: node.unit("MainPID") not in (pid, "0") and node.unit("ActiveState") == "active", "the restart")
+    assert node.unit("StatusText") == "sealed"  # by the mark in the runtime directory
+    node.run(f"strongroom unseal --config {CONFIG}; strongroom member wait n1", **CLIENT)
 
 
 def test_debug_reads_the_journal(site):
