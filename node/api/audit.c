@@ -173,7 +173,8 @@ static bool is_audited_read(struct sr_service *service, const ProtobufCMessage *
     sr_buf_clear(keys);
     if (message->descriptor == &etcdserverpb__range_request__descriptor ||
         (message->descriptor == &etcdserverpb__txn_request__descriptor &&
-         sr_txn_is_read_only((const Etcdserverpb__TxnRequest *)message))) {
+         sr_txn_is_read_only((const Etcdserverpb__TxnRequest *)message) &&
+         sr_validate_txn((const Etcdserverpb__TxnRequest *)message) == SR_API_NONE)) {
         (void)sr_audit_keys_of(keys, message);
     } else if (message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor &&
                ((const Etcdserverpb__LeaseTimeToLiveRequest *)message)->keys) {

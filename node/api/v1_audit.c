@@ -15,7 +15,7 @@ static void answer(struct sr_service *service, struct sr_call *call, int status,
     if (status == SR_OK) {
         service_reply(service, call, sr_store_revision(service->context->store), response);
     } else if (status == SR_NOT_FOUND) {
-        sr_call_fail_api(call, SR_API_CLUSTER_UNKNOWN); /* the signing key comes in a moment */
+        sr_call_fail_api(call, SR_API_CLUSTER_UNKNOWN); /* after which commands ask again */
     } else {
         sr_call_fail(
             call, status == SR_REFUSED || status == SR_LIMIT ? SR_GRPC_ABORTED : SR_GRPC_DATA_LOSS,

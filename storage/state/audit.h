@@ -21,8 +21,8 @@ bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
                               const Strongroom__V1__AuditPolicy *wanted);
 
 /* Append the signed proof of this node's copy to @out, or nothing if there is no entry.
- * SR_NOT_FOUND: the cluster has no signing key yet. SR_REFUSED, SR_LIMIT: try again. Otherwise the
- * store has failed. */
+ * SR_NOT_FOUND: the cluster has no signing key yet, or the record has just changed. SR_REFUSED,
+ * SR_LIMIT: try again. Otherwise the store has failed. */
 int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err);
 
 /* Append a signed mark for the oldest blocks that have expired at @now_ms, up to entry @until_max

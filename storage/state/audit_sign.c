@@ -82,7 +82,7 @@ int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, 
     struct sr_view *view = NULL;
     int status = sr_view_open(store, &view, err);
     if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
-        status = sr_err_set(err, SR_REFUSED, "the audit record has just changed");
+        status = sr_err_set(err, SR_NOT_FOUND, "the audit record has just changed");
     }
     status = status == SR_OK ? add_links(&draft, view, err) : status;
     sr_view_close(view);

@@ -3,6 +3,7 @@
 
 import base64
 import json
+import re
 import subprocess
 import time
 import urllib.request
@@ -198,3 +199,27 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
     signer = verify(cluster)[2]["signed_by"]
     cluster.strongroom("audit", "export", tmp_path / "export")
     assert verify(cluster, tmp_path / "export", "--signed-by", signer)[0]["first"] > 1
+
+
+def test_a_node_names_the_entry_that_was_edited_on_its_disk(one_node):
+    node, = one_node.nodes
+    configure([node])
+    one_node.start()
+    wait_on(one_node)
+    one_node.put("person/1", "x")
+    number = search(one_node, "--key", "person/1")[0]["entry"]
+    row = b"\x08\0" + number.to_bytes(8, "big")  # the size of its key in LMDB, and the key
+    path = node.data_dir / "state" / "data.mdb"
+    wait_for(lambda: row in path.read_bytes(), "a flush")
+    assert node.stop() == 0
+    content = bytearray(path.read_bytes())
+    for found in re.finditer(re.escape(row), bytes(content)):
+        content[found.end() + 30] ^= 1
+    path.write_bytes(content)
+    node.start()
+
+    def has_ended():
+        assert one_node.strongroom("audit", "verify", check=False).returncode == 1
+        return not node.is_running()
+    wait_for(has_ended, "verify or the scrub to meet it")
+    assert node.wait_exit() == 4 and f"at entry {number}: edited" in node.log()
