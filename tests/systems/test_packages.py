@@ -79,6 +79,7 @@ def test_upgrade_under_load(site):
         count = int(file.read_text())
         print(count, "puts")
         assert re.search(rf'"version": ?"?{count}\b', site.operator.run(f"strongroom get load{i} -o json", **CLIENT))
+    site.operator.run("apt-get install -y /opt/strongroom_*.deb")
     print(site.operator.run("strongroom status", **CLIENT))
 
 
