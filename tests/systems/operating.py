@@ -42,6 +42,15 @@ def commands_in(name):
     return [" ".join((indented or quoted).split()) for indented, quoted in found]
 
 
+def configure(site, section, text):
+    """Add a section to all nodes that lack it, and restart those."""
+    for node in site.nodes:
+        path = node.root / CONFIG[1:]
+        if f"\n{section}:" not in path.read_text():
+            path.write_text(f"{path.read_text()}{section}: {text}\n")
+            follow("rolling-restart", node)
+
+
 def give_login(site, node):
     """The files of CLIENT."""
     sh(f"cp -p {site.operator.root}/srv/* {node.root}/srv")

@@ -13,8 +13,8 @@ import time
 import pytest
 from cluster import ROOT, wait_for
 from machines import Site, sh
-from operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, TARGET, commands_in, enter, follow, give_login, join,
-                       new_machine)
+from operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, TARGET, commands_in, configure, enter, follow, give_login,
+                       join, new_machine)
 from runbook import blocks, blocks_of
 
 # Runbooks for n2, with the arguments of `follow`.
@@ -163,12 +163,54 @@ def test_directory_target(site):
     words = first.run("strongroom keygen --recovery --out /srv/recovery.pub", "strongroom")
     first.run('echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
     first.run(f"{MAKE_DIR} {TARGET}; cp /srv/recovery.pub /var/backups")
-    for node in site.nodes:
-        with open(node.root / CONFIG[1:], "a") as config:
-            config.write("offsite:\n  recovery_keys: [/var/backups/recovery.pub]\n  targets:\n"
-                         f"    - name: vault\n      url: file://{TARGET}\n")
-        follow("rolling-restart", node)
+    configure(site, "offsite",
+              f"{{recovery_keys: [/var/backups/recovery.pub], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
     first.run("timeout 60 strongroom snapshot now", **CLIENT)
+
+
+def test_audit(site):
+    node = site.nodes[0]
+    configure(site, "audit", "{enabled: true}")
+    wait_for(lambda: "ward/1" in enter("strongroom put ward/1 x >put; strongroom audit search --prefix ward/ || :", node),
+             "the audit to begin")
+    signer = re.search(r"SHA256:\w+", enter("strongroom snapshot now; strongroom snapshot status", node))[0]
+    follow("audit", node, PREFIX="ward/", MANIFESTS=TARGET, EXPORT="export", FINGERPRINT=signer)
+
+
+def test_erasure(site):
+    node = site.nodes[0]
+    configure(site, "erasure", "{subjects: ['person/*/']}")
+    enter("strongroom put person/1/notes gout; strongroom snapshot now", node)
+    follow("erasure", node, SUBJECT="person/1/", REASON="asked")
+    assert "gout" not in enter("! strongroom get person/1/notes", node)
+
+
+def test_reload(site):
+    node = site.nodes[0]
+    pid = node.unit("MainPID")
+    follow("reload", node, {0: f"echo 'log: {{format: json}}' >>{CONFIG}"})
+    enter("strongroom snapshot now", node)
+    wait_for(lambda: '"msg":' in node.run("journalctl -t strongroomd -n 1"), "the new format")
+    node.run(f"sed -i /^log:/d {CONFIG}; systemctl reload strongroom")
+    wait_for(lambda: "msg=" in node.run("journalctl -t strongroomd -n 1"), "the old format")
+    assert node.unit("MainPID") == pid
+
+
+def test_seal(site):
+    seal, unseal = blocks("seal")
+    by_signal, = (line for line in commands_in("seal") if line.startswith("systemctl kill"))
+
+    def unseal_all(nodes):
+        for node in nodes:
+            wait_for(lambda: node.unit("StatusText") == "sealed", "the seal")
+            node.run(unseal, CONFIG=CONFIG)
+        for node in nodes:
+            enter('strongroom member wait "$NAME"', node)
+
+    enter(f"{seal}\nsystemctl restart strongroom", site.nodes[0], REASON="a drill")
+    unseal_all(site.nodes)
+    enter(by_signal, site.nodes[1])
+    unseal_all(site.nodes[1:2])
 
 
 def test_commands_for_alerts(site):
@@ -258,9 +300,39 @@ def test_a_start_that_waits_has_no_timeout(spares):
 def test_certificates(site):
     node = site.nodes[2]
     sh(f"cp -r {site.operator.root}/root/records/operator {node.root}/root/pki")
-    node.run("\n".join(blocks("certificates")), PKI="pki", NAME="n3", ADDRESS=node.address, DAYS=90,
+    commands = "\n".join(blocks("certificates")).replace("--ip", "--dns n3.example --ip")
+    node.run(commands, PKI="pki", NAME="n3", ADDRESS=node.address, DAYS=90,
              CERTIFICATE="/etc/strongroom/tls/node.crt", PRIVATE_KEY="/etc/strongroom/tls/node.key")
     wait_for(lambda: "took new files" in node.run("journalctl -t strongroomd"), "the new certificate")
+
+
+def test_change_ca_and_revoke(site):
+    """As root, who owns the files. The authority lies where all machines see it."""
+    make, trust_both, reload, for_node, for_client, trust_new = blocks("change-ca")
+    first, pki, tls = site.nodes[0], "/var/backups/pki", "/etc/strongroom/tls"
+    common = {**CLIENT, "NEW": pki, "PKI": pki, "LOST": f"{pki}/lost.crt", "CRL": f"{tls}/ca.crl"}
+
+    def on_nodes(commands, ca=f"{tls}/ca.crt"):
+        for node in site.nodes:
+            node.run(commands, **common, NAME=node.name, ADDRESS=node.address, CA=ca,
+                     CERTIFICATE=f"{tls}/node.crt", PRIVATE_KEY=f"{tls}/node.key")
+
+    first.run(make, **common)
+    on_nodes(trust_both)
+    on_nodes(trust_both, "/srv/ca.crt")
+    first.run(reload, **common)
+    on_nodes(for_node.replace("--ip", "--dns $NAME.example --ip"))
+    for node in site.nodes:
+        node.run(f"{for_client}; rm $NEW/root.*", **common, NAME="root", CERTIFICATE="/srv/root.crt",
+                 PRIVATE_KEY="/srv/root.key")
+    on_nodes(trust_new)
+    site.operator.run(f"! strongroom status --cacert {pki}/ca.crt", **CLIENT)
+
+    revoke, copy, reload = blocks("revoke")
+    as_lost = "strongroom status --cert $LOST --key $PKI/lost.key"
+    first.run(f"strongroom pki client lost --dir $PKI; {as_lost}; {revoke}", **common)
+    on_nodes(rf"{copy}; sed -i '\|tls/ca.crt|a\    crl: {tls}/ca.crl' {CONFIG}")
+    first.run(f"{reload}; strongroom status; ! {as_lost}", **common)
 
 
 def test_lost_majority(site):
