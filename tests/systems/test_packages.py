@@ -161,7 +161,7 @@ def test_users(site):
 def test_directory_target(site):
     first = site.nodes[0]
     words = first.run("strongroom keygen --recovery --out /srv/recovery.pub", "strongroom")
-    first.run('echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
+    first.run('umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
     first.run(f"{MAKE_DIR} {TARGET}; cp /srv/recovery.pub /var/backups")
     configure(site, "offsite",
               f"{{recovery_keys: [/var/backups/recovery.pub], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
