@@ -240,8 +240,9 @@ def spares(site):
     return [new_machine(site, name) for name in ("n4", "n5")]
 
 
-def test_from_etcd_and_back(spares):
+def test_from_etcd_and_back(spares, request):
     node = spares[0]
+    request.addfinalizer(lambda: node.run("systemctl stop etcd back || true"))
     node.run("apt-get install -y --no-install-recommends etcd-server etcd-client; etcdctl put bob aspirin")
     save, from_file, start, live, add_role, grant_role, save_ours, restore = commands_in("from-etcd")
     own = {"STRONGROOM_ENDPOINTS": "n4.example:2379"}
@@ -251,7 +252,8 @@ def test_from_etcd_and_back(spares):
         return command.replace("--cacert … --cert … --key …", login).replace("…", "https://n4.example:2379")
 
     assert "aspirin" in enter(f"{save}\nsystemctl stop etcd\n{from_file}\n{start}\nstrongroom get bob", node, **own)
-    enter("strongroom put bob ibuprofen; strongroom user add root --no-password\n"
+    enter("strongroom put bob ibuprofen; umask 077; echo a long one >FILE\n"
+          "strongroom user add root --new-password-file FILE\n"
           "strongroom user grant-role root root; strongroom auth enable", node, **own)
     for command in (add_role, grant_role):
         enter(filled(f"{command} --endpoints … {login}"), node)
@@ -264,7 +266,7 @@ def test_from_etcd_and_back(spares):
             --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://n4.example:2379 \
             --cert-file node.crt --key-file node.key""")
     etcdctl = filled(f"etcdctl --endpoints … {login}")
-    enter(f"umask 077; echo secret >FILE; {etcdctl} user passwd root --interactive=false <FILE\n"
+    enter(f"{etcdctl} user passwd root --interactive=false <FILE\n"
           f"{etcdctl} auth enable", node)
     enter(filled(live).replace("etcd1", "n4.example"), node)
     assert "ibuprofen" in enter(f"systemctl stop back\n{start}\nstrongroom get bob", node, **own)
