@@ -209,6 +209,22 @@ groups:
           summary: The audit was switched off.
           description: "{{ $labels.member }} of {{ $labels.cluster }} kept an audit log within the last day, and keeps none now."
           runbook_url: "docs/operations/alerts.md#strongroomauditswitchedoff"
+      - alert: StrongroomErasureOpen
+        expr: max by (cluster, cluster_id) (strongroom_erasures_pending * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: An erasure is not complete.
+          description: "{{ $labels.cluster }} has had open erasures for a day."
+          runbook_url: "docs/operations/alerts.md#strongroomerasureopen"
+      - alert: StrongroomErasureBlocked
+        expr: max by (cluster, cluster_id) (strongroom_erasure_blocked_targets * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: Keys cannot be destroyed at a target.
+          description: "{{ $labels.cluster }} cannot complete any erasure."
+          runbook_url: "docs/operations/alerts.md#strongroomerasureblocked"
       - alert: StrongroomScrubOverdue
         expr: (time() - strongroom_scrub_completed_timestamp_seconds) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
         for: 2d # a new node has so long for its first pass

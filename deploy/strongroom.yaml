@@ -227,6 +227,12 @@ image:
   # What is left of disk and network is the clients'.
   bytes_per_second: 67108864
 
+# Values below a subject are sealed under a key of its own, which `strongroom erase` destroys: see
+# docs/operations/erasure.md. Up to 16 patterns. A star stands for one segment between slashes. The
+# cluster keeps a pattern for ever once any node has named it.
+erasure:
+  subjects: [] # such as ["person/*/"]
+
 # Log lines go to standard error: times, members, causes; never keys, values or secrets.
 log:
   level: info # debug, info, warn, error
@@ -297,6 +303,9 @@ log:
 #       # are over. none, governance or compliance; the bucket must have been made for it.
 #       lock: governance
 #       lock_days: 30 # 1 to 36500; with a lock only
+#       # The subjects' keys must never be locked. If the bucket locks by default, they need another
+#       # place. The other settings of this target hold for it, too.
+#       # subject_keys_url: s3://records-keys/strongroom
 #       checksum_sha256: true # have the target keep a checksum, too
 #       # proxy: http://proxy.zone-a.example:3128 # or https://, socks5h://
 #       # ca_file: /etc/strongroom/paris-ca.crt # default: the system's

@@ -3,6 +3,7 @@ find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
 set(protos kv rpc watch lease leasepb authpb auth lock election cluster offsite archive audit users command
     node peer health strongroom)
+list(APPEND protos subjects erasure)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})
     add_custom_command(
@@ -18,5 +19,6 @@ target_include_directories(sr_proto_generated SYSTEM PUBLIC ${CMAKE_BINARY_DIR})
 target_link_libraries(sr_proto_generated PUBLIC PkgConfig::libprotobuf-c)
 
 strongroom_library(sr_proto
-    SOURCES api_error.c batch.c command.c from_json.c gateway.c member.c message.c to_json.c txn_keys.c validate.c
+    SOURCES api_error.c batch.c command.c from_json.c gateway.c member.c message.c subject.c
+        to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)

@@ -146,6 +146,19 @@ enum sr_grpc_code {
     X(LEASES_LEVEL, FAILED_PRECONDITION,                                                           \
       "strongroom: leases, users and roles do not exist while a member runs a version that does "  \
       "not know them, or has not been seen yet: upgrade and start all of them")                    \
+    X(SUBJECT_KEY_CHANGED, UNAVAILABLE,                                                            \
+      "strongroom: the key of a subject has changed meanwhile: nothing was written, try again")    \
+    X(SUBJECTS_UNKNOWN, UNAVAILABLE,                                                               \
+      "strongroom: key: the cluster has not taken its pattern from erasure.subjects yet: all "     \
+      "members must have been seen with feature level 7, and patterns must not overlap")           \
+    X(TOO_MANY_SUBJECTS, RESOURCE_EXHAUSTED,                                                       \
+      "strongroom: a cluster has at most 16777216 subjects")                                       \
+    X(NOT_A_SUBJECT, INVALID_ARGUMENT,                                                             \
+      "strongroom: subject: it is not exactly what a pattern of erasure.subjects names")           \
+    X(ERASURE_REASON, INVALID_ARGUMENT, "strongroom: reason: it must have 1 to 512 bytes")         \
+    X(SUBJECT_PATTERN, INVALID_ARGUMENT,                                                           \
+      "strongroom: erasure.subjects: a pattern overlaps another, or there are more than 16")       \
+    X(ERASURE_INVALID, INVALID_ARGUMENT, "strongroom: an impossible change of the subjects")       \
     X(STREAM_SORT, UNIMPLEMENTED, "RangeStream does not support custom sort orders")               \
     X(STREAM_FILTER, UNIMPLEMENTED, "RangeStream does not support revision filters")               \
     X(NO_DOWNGRADE, UNIMPLEMENTED,                                                                 \

@@ -36,6 +36,10 @@ static const char *what_it_lacks(const Strongroom__Command *command)
         return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE__NOT_SET
                    ? "a change of the audit"
                    : NULL;
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE__NOT_SET
+                   ? "a change of the subjects"
+                   : NULL;
     default:
         return NULL;
     }
@@ -78,7 +82,7 @@ enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_
 {
     size_t size = strongroom__command__get_packed_size(command);
     size_t before = out->size;
-    if (size > SR_REQUEST_BYTES_MAX) {
+    if (size > (command->key_epoch == 0 ? SR_REQUEST_BYTES_MAX : SR_SEALED_COMMAND_BYTES_MAX)) {
         return SR_API_REQUEST_TOO_LARGE;
     }
     sr_check(strongroom__command__pack(command, sr_buf_extend(out, size)) == size);

@@ -45,6 +45,19 @@
 /* Common name of a client certificate (X.520 ub-common-name is 64). */
 #define SR_ACTOR_BYTES_MAX 64
 
+/* ---- Subjects that can be erased ---- */
+
+/* Subjects that ever had a key, erased ones included. Beyond, writes for new ones are refused. */
+#define SR_SUBJECTS_MAX              (1u << 24)
+#define SR_SUBJECT_PATTERNS_MAX      16
+#define SR_SUBJECT_PATTERN_BYTES_MAX 127
+/* A command whose values were sealed after it was weighed. That leaves room for 13,000 of them. */
+#define SR_SEALED_COMMAND_BYTES_MAX (SR_BATCH_BYTES_MAX - 4096)
+/* The reason for an erasure, and what keeps one from being completed. */
+#define SR_ERASURE_TEXT_BYTES_MAX 512
+/* Erasures that the record names while they are not complete. Further ones are only counted. */
+#define SR_ERASURES_LISTED_MAX 128
+
 /* ---- Leases ---- */
 
 /* etcd's bounds, in seconds. The least is one and a half of its election timeouts, of 1 s. */

@@ -239,6 +239,7 @@ static int restore_backup(struct drill *drill, struct sr_restore_test_result **r
     }
     struct sr_restore_test_options options = {
         .target = drill->target,
+        .subjects = drill->source.subjects,
         .cluster_id = drill->source.cluster_id,
         .fingerprint = drill->source.signed_by,
         .keys = {.recovery_private = drill->key},
@@ -287,6 +288,7 @@ static int run_drill(struct drill *drill)
     }
     sr_restore_test_result_close(tested);
     sr_target_close(drill->target);
+    source_close(&drill->source);
     sr_recovery_private_free(drill->key);
     sr_config_free(drill->config);
     return code;

@@ -68,6 +68,27 @@ static void suggest_salvage(const struct restore *restore)
     }
 }
 
+/* Refuse before anything is fetched. The restore gets them again: somebody may be erased meanwhile.
+ */
+static int check_subject_keys(struct restore *restore)
+{
+    struct sr_buf keys = {0};
+    int status = sr_subject_keys_for(restore->plan, &restore->source.subjects, restore->targets[0],
+                                     (struct sr_archive_keyring){.recovery_private = restore->key},
+                                     &keys, &restore->err);
+    sr_buf_wipe(&keys);
+    if (status == SR_KEY) {
+        restore_complain(
+            "--keys-recovery-key FILE names a newer recovery key for the subjects' keys");
+    } else if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
+        restore_complain(
+            "--keys-from URL names another place of the subjects' keys, such as another target. If "
+            "they are lost, --stale-keys takes older ones, and --drop-keyless restores the other "
+            "records");
+    }
+    return status;
+}
+
 static int make_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
@@ -87,7 +108,7 @@ static int make_plan(struct restore *restore)
     if (status == SR_CORRUPT) {
         suggest_salvage(restore);
     }
-    return status;
+    return status == SR_OK ? check_subject_keys(restore) : status;
 }
 
 /* ---- The work ---- */
@@ -182,6 +203,13 @@ static void print_made(const struct restore *restore, const struct sr_restored *
     output_result(
         NULL, "  holds        %" PRIu64 " versions, and %" PRIu64 " requests that were answered\n",
         staged->versions, staged->requests);
+    if (staged->erased + staged->keyless > 0) {
+        output_result(json_pack("{ss sI sI}", "type", "left_out", "erased",
+                                (json_int_t)staged->erased, "keyless", (json_int_t)staged->keyless),
+                      "  left out     %" PRIu64 " records of erased subjects, and %" PRIu64
+                      " whose keys are lost\n",
+                      staged->erased, staged->keyless);
+    }
     output_result(NULL, "  goes on      at revision %" PRId64 "%s\n", staged->final_revision,
                   restore->bump > 0 ? ", all before it compacted" : "");
     output_result(NULL,
@@ -222,6 +250,7 @@ static int follow_plan(struct restore *restore)
                               .targets = targets_of(restore),
                               .fetch = &fetch,
                               .keys = &keys,
+                              .subjects = restore->source.subjects,
                               .place = &restore->place,
                               .bump = restore->bump,
                               .fetched = restore_progress_fetch,
@@ -296,6 +325,7 @@ int command_restore(int argc, char **argv)
     for (int64_t i = 0; i < restore.parallel; i++) {
         sr_target_close(restore.targets[i]);
     }
+    source_close(&restore.source);
     sr_recovery_private_free(restore.key);
     if (restore.data_dir != NULL) {
         restore.config->data_dir = restore.data_dir;

@@ -14,7 +14,15 @@
 #include "client/cli/source.h"
 #include "storage/backup/rfc3339.h"
 
-enum { OPTION_AT = SOURCE_OPTION_END, OPTION_BUMP, OPTION_KNOWN, OPTION_SALVAGE, OPTION_PARALLEL };
+enum {
+    OPTION_AT = SOURCE_OPTION_END,
+    OPTION_BUMP,
+    OPTION_KNOWN,
+    OPTION_SALVAGE,
+    OPTION_KEYLESS,
+    OPTION_STALE,
+    OPTION_PARALLEL
+};
 
 static void print_help(void)
 {
@@ -37,6 +45,9 @@ static void print_help(void)
          "                           none has the number of a lost one. Watchers and caches are\n"
          "                           told that everything before is compacted. 0: neither\n"
          "  --salvage                leave out what is damaged, and restore the rest\n"
+         "  --stale-keys             take older keys of subjects, if the newest are lost. Whoever\n"
+         "                           was erased since may be back, and must be erased again\n"
+         "  --drop-keyless           leave out the records of subjects whose keys are lost\n"
          "  --work DIR               keep fetched archives in DIR (default: DATA_DIR.restoring)\n"
          "  --parallel N             fetch N objects at a time, 1 to 32 (default 8). Each\n"
          "                           connection asks for credentials: say 1 if a person types\n"
@@ -99,6 +110,12 @@ static int take_own(struct restore *restore, int option, const char *value)
         return take_number(value, PARALLEL_MAX, &restore->parallel) && restore->parallel > 0
                    ? EXIT_DONE
                    : report_misuse("parallel", value, "this must be a number from 1 to 32");
+    case OPTION_KEYLESS:
+        restore->source.subjects.drops_keyless = true;
+        return EXIT_DONE;
+    case OPTION_STALE:
+        restore->source.subjects.may_be_stale = true;
+        return EXIT_DONE;
     case OPTION_SALVAGE:
         restore->wish.salvage = true;
         return EXIT_DONE;
@@ -144,6 +161,8 @@ int restore_parse_options(int argc, char **argv, struct restore *restore)
                                             {"dry-run", no_argument, NULL, 'n'},
                                             {"bump", required_argument, NULL, OPTION_BUMP},
                                             {"salvage", no_argument, NULL, OPTION_SALVAGE},
+                                            {"drop-keyless", no_argument, NULL, OPTION_KEYLESS},
+                                            {"stale-keys", no_argument, NULL, OPTION_STALE},
                                             {"work", required_argument, NULL, 'w'},
                                             {"parallel", required_argument, NULL, OPTION_PARALLEL},
                                             OUTPUT_OPTIONS,

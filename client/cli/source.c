@@ -26,7 +26,14 @@ const char source_help[] =
     "                           environment\n"
     "  --cluster ID             which cluster is meant, if several have shipped there\n"
     "  --signed-by FINGERPRINT  ignore what another key has signed. Without this option,\n"
-    "                           compare the fingerprint that is printed\n";
+    "                           compare the fingerprint that is printed\n"
+    "  --keys-from URL          where the subjects' keys are, if the target has a\n"
+    "                           subject_keys_url\n"
+    "  --keys-recovery-key FILE\n"
+    "                           open them with this key: they are sealed for the newest\n"
+    "                           recovery keys only\n"
+    "  --keys-signed-by FINGERPRINT\n"
+    "                           take those of a cluster that was made from this one\n";
 
 /* ---- Options ---- */
 
@@ -83,12 +90,20 @@ int source_take(struct source *source, int option, const char *value)
         return 1;
     case SOURCE_CLUSTER:
         return take_cluster(source, value);
+    case SOURCE_KEYS_FROM:
+        source->keys_from = value;
+        return 1;
+    case SOURCE_KEYS_RECOVERY_KEY:
+        source->keys_recovery_key = value;
+        return 1;
+    case SOURCE_KEYS_SIGNED_BY:
     case SOURCE_SIGNED_BY:
         if (!sr_is_fingerprint(value)) {
-            return refuse_option(source, "signed-by", value,
+            return refuse_option(source,
+                                 option == SOURCE_SIGNED_BY ? "signed-by" : "keys-signed-by", value,
                                  "this must be SHA256: and 64 hexadecimal digits");
         }
-        source->signed_by = value;
+        *(option == SOURCE_SIGNED_BY ? &source->signed_by : &source->subjects.signed_by) = value;
         return 1;
     default:
         return 0;
@@ -165,13 +180,39 @@ static int describe_target(const struct source *source, const struct sr_config *
     return SR_OK;
 }
 
-int source_open_all(const struct source *source, const struct sr_config *config,
-                    struct sr_target **list, size_t count, struct sr_err *err)
+static int open_subjects(struct source *source, const struct sr_config_target *found,
+                         const struct sr_target_config *target, struct sr_err *err)
+{
+    const char *url =
+        source->keys_from == NULL && found != NULL ? found->subject_keys_url : source->keys_from;
+    int status = SR_OK;
+    if (url != NULL) {
+        struct sr_target_config apart = sr_target_config_beside(*target, url);
+        status = sr_target_open(&apart, &source->subjects.target, err);
+    }
+    if (status == SR_OK && source->keys_recovery_key != NULL) {
+        status = sr_recovery_private_read(source->keys_recovery_key, &source->key, err);
+        source->subjects.key = source->key;
+    }
+    return status;
+}
+
+void source_close(struct source *source)
+{
+    sr_target_close(source->subjects.target);
+    sr_recovery_private_free(source->key);
+}
+
+int source_open_all(struct source *source, const struct sr_config *config, struct sr_target **list,
+                    size_t count, struct sr_err *err)
 {
     struct sr_target_config target = {0};
     int status = describe_target(source, config, &target, err);
     struct sigaction ignore = {.sa_handler = SIG_IGN};
     sigaction(SIGPIPE, &ignore, NULL);
+    if (status == SR_OK) {
+        status = open_subjects(source, find_target(source, config), &target, err);
+    }
     size_t opened = 0;
     while (status == SR_OK && opened < count) {
         status = sr_target_open(&target, &list[opened], err);
@@ -184,7 +225,7 @@ int source_open_all(const struct source *source, const struct sr_config *config,
     return status;
 }
 
-int source_open(const struct source *source, const struct sr_config *config, struct sr_target **ret,
+int source_open(struct source *source, const struct sr_config *config, struct sr_target **ret,
                 struct sr_err *err)
 {
     return source_open_all(source, config, ret, 1, err);

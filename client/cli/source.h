@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "node/config/config.h"
 #include "storage/backup/plan.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/target/target.h"
 
 /* What getopt_long returns for the options that these commands share. */
@@ -26,6 +27,9 @@ enum source_option {
     SOURCE_VIRTUAL_HOST,
     SOURCE_CLUSTER,
     SOURCE_SIGNED_BY,
+    SOURCE_KEYS_FROM,
+    SOURCE_KEYS_RECOVERY_KEY,
+    SOURCE_KEYS_SIGNED_BY,
     SOURCE_OPTION_END /* a command's own options begin here */
 };
 /* clang-format off */
@@ -40,6 +44,9 @@ enum source_option {
     {"proxy", required_argument, NULL, SOURCE_PROXY},                                              \
     {"virtual-host", no_argument, NULL, SOURCE_VIRTUAL_HOST},                                      \
     {"cluster", required_argument, NULL, SOURCE_CLUSTER},                                          \
+    {"keys-from", required_argument, NULL, SOURCE_KEYS_FROM},                                      \
+    {"keys-recovery-key", required_argument, NULL, SOURCE_KEYS_RECOVERY_KEY},                      \
+    {"keys-signed-by", required_argument, NULL, SOURCE_KEYS_SIGNED_BY},                            \
     {"signed-by", required_argument, NULL, SOURCE_SIGNED_BY}
 /* clang-format on */
 /* Their part of --help. */
@@ -53,6 +60,10 @@ struct source {
     bool at_full_speed; /* ignore bytes_per_second of the configuration */
     uint64_t cluster_id;
     const char *signed_by;
+    const char *keys_from;
+    const char *keys_recovery_key;
+    struct sr_recovery_private *key;   /* read from that file */
+    struct sr_subject_source subjects; /* complete once the target is open */
 };
 
 /* Take @option if it is one of SOURCE_OPTIONS. 1: taken. 0: it is not one of them. -1: its value is
@@ -61,12 +72,14 @@ int source_take(struct source *source, int option, const char *value);
 /* Open the target. @config may be NULL. If it has a target with the same URL, its settings are
  * used, except for those that options give. The process ignores SIGPIPE from now on. SR_INVALID: no
  * target is named, or two are. Other errors are those of sr_target_open. */
-int source_open(const struct source *source, const struct sr_config *config, struct sr_target **ret,
+int source_open(struct source *source, const struct sr_config *config, struct sr_target **ret,
                 struct sr_err *err);
 /* The same, @count times, for as many threads. On failure @list has none. Each of them asks for its
  * credentials when it is first used: a command that prints credentials runs @count times. */
-int source_open_all(const struct source *source, const struct sr_config *config,
-                    struct sr_target **list, size_t count, struct sr_err *err);
+int source_open_all(struct source *source, const struct sr_config *config, struct sr_target **list,
+                    size_t count, struct sr_err *err);
+/* Release what those two have opened for the subjects' keys. */
+void source_close(struct source *source);
 /* Put the cluster and the signing key that options name into @wish. */
 void source_wish(const struct source *source, struct sr_plan_wish *wish);
 

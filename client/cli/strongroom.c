@@ -47,6 +47,7 @@ const struct command commands[] = {
     {"lock", command_lock, "run a command while holding a lock"},
     {"export", command_export, "write records as lines of JSON"},
     {"import", command_import, "read such records, or make a new cluster from an etcd"},
+    {"erase", command_erase, "erase a subject for ever, in backups too"},
     {"user", command_user, "manage users, their passwords and their roles"},
     {"role", command_role, "manage roles and their permissions"},
     {"auth", command_auth, "turn authentication on or off"},

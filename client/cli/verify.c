@@ -203,6 +203,7 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
     struct sr_verify options = {.targets = {arguments->targets, (size_t)arguments->parallel},
                                 .wish = {.revision_min = arguments->known},
                                 .key = arguments->key,
+                                .subjects = arguments->source.subjects,
                                 .each = on_each,
                                 .arg = arguments};
     struct sr_verified verified;
@@ -244,6 +245,7 @@ int command_verify(int argc, char **argv)
     for (int64_t i = 0; i < arguments.parallel; i++) {
         sr_target_close(arguments.targets[i]);
     }
+    source_close(&arguments.source);
     sr_recovery_private_free(arguments.key);
     sr_config_free(arguments.config);
     return code;

@@ -12,6 +12,7 @@ strongroom_library(sr_api
         auth_password.c
         drain.c
         election.c
+        erasure.c
         errand.c
         export.c
         hash.c

@@ -9,6 +9,7 @@
 #include "base/secret.h"
 #include "node/api/audit.h"
 #include "node/api/auth.h"
+#include "node/api/erasure.h"
 #include "node/api/internal.h"
 #include "node/api/method.h"
 #include "node/api/v1.h"
@@ -144,6 +145,10 @@ static const struct service_method methods[] = {
      service_snapshot_now, GUARDED | AUDITED},
     {"/strongroom.v1.Cluster/SnapshotForget", &strongroom__v1__snapshot_forget_request__descriptor,
      service_snapshot_forget, GUARDED},
+    {"/strongroom.v1.Erasure/Erase", &strongroom__v1__erase_request__descriptor, service_erase,
+     GUARDED},
+    {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
+     service_erasure_status, GUARDED},
     {"/strongroom.v1.Cluster/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
      service_user_unlock, GUARDED},
     {"/grpc.health.v1.Health/Check", &grpc__health__v1__health_check_request__descriptor,
@@ -345,6 +350,7 @@ struct sr_service *sr_service_new(const struct sr_service_context *context, uint
     sr_random_bytes(&service->own_origin, sizeof(service->own_origin));
     service_login_init(service);
     service_audit_init(service);
+    service->sealer = sr_subject_sealer_new(context->store);
     service_header_init(service);
     service_pending_init(service);
     sr_list_init(&service->streams);
@@ -365,6 +371,7 @@ void sr_service_free(struct sr_service *service)
     service_jobs_reap(service, true);
     service_pending_close(service);
     service_watches_close(service);
+    sr_subject_sealer_free(service->sealer);
     service_login_close(service);
     service_audit_close(service);
     sr_access_free(service->access);

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "node/api/audit.h"
 #include "node/api/auth.h"
+#include "node/api/erasure.h"
 #include "node/api/internal.h"
 #include "proto/command.h"
 #include "proto/level.h"
@@ -64,6 +65,9 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         command->user = &caller;
     }
     command->wall_ms = sr_clock_wall_ms();
+    if (!service_seal_values(service, pending, command)) {
+        return NULL;
+    }
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command->origin;
     proposal->sequence = command->sequence;
@@ -145,6 +149,10 @@ void service_propose_txn(struct sr_service *service, struct sr_call *call,
 void service_write_answered(struct sr_service *service, struct service_pending *pending,
                             struct sr_answer *answer)
 {
+    if (answer->error == SR_API_SUBJECT_KEY_CHANGED) {
+        service_seal_again(service, pending);
+        return;
+    }
     if (answer->error != SR_API_NONE) {
         service_pending_fail(service, pending, answer->error);
         return;

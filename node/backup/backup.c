@@ -249,6 +249,7 @@ static int put_manifest(struct sr_backup *backup, const struct sr_archive_digest
     Strongroom__Manifest *manifest = &draft.manifest;
     manifest->cluster_name = unconst(context->cluster_name);
     manifest->member_id = context->member_id;
+    manifest->subject_keys = backup->keys->there.text;
     manifest->target = backup->config->name;
     manifest->region = unconst(sr_target_region(backup->target));
     fill_times(backup, manifest);
@@ -295,6 +296,10 @@ static int make(struct sr_backup *backup, const struct sr_archive_secret *secret
     if (status == SR_OK) {
         status = sr_archive_digest_end(digest, &digests, err);
     }
+    if (status == SR_OK && sr_key_keeper_is_behind(backup->keys, backup->info.header.index)) {
+        status = sr_key_keeper_ensure(backup->keys, false, err);
+        backup->blames_put = status != SR_OK;
+    }
     if (status == SR_OK && atomic_load(backup->lost)) {
         status = sr_err_set(err, SR_CLOSED, "the claim is another member's by now");
     }
@@ -319,7 +324,11 @@ int sr_backup_make(struct sr_backup *backup, struct sr_err *err)
     if (backup->config->lock != SR_TARGET_LOCK_NONE) {
         backup->locked_until_ms = backup->begun_ms + backup->config->lock_days * DAY_MS;
     }
-    status = make(backup, secret, err);
+    status = sr_key_keeper_ensure(backup->keys, backup->kind == SR_ARCHIVE_FULL, err);
+    backup->blames_put = status != SR_OK;
+    if (status == SR_OK) {
+        status = make(backup, secret, err);
+    }
     sr_archive_secret_free(secret);
     if (status != SR_OK && backup->is_put) {
         sr_backup_undo(backup);

@@ -10,6 +10,7 @@
 #define SR_NODE_BACKUP_BACKUP_H
 
 #include "node/backup/context.h"
+#include "node/backup/subject_keys.h"
 #include "storage/backup/manifest.h"
 
 struct sr_backup {
@@ -17,6 +18,7 @@ struct sr_backup {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
     struct sr_target *target;
+    struct sr_key_keeper *keys;
     const Strongroom__OffsiteRecord *record; /* the backup catalogue, as of the claim */
     enum sr_archive_kind kind;
     uint64_t sequence;

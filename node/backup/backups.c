@@ -95,6 +95,13 @@ static enum sr_api_error change(void *arg, const Strongroom__OffsiteChange *want
     return sr_proposer_backups(backups->proposer, wanted, backups->config->name, timeout_ms);
 }
 
+static enum sr_api_error erasure(void *arg, const Strongroom__ErasureChange *wanted)
+{
+    const struct sr_backups *backups = arg;
+    return sr_proposer_erasure(backups->proposer, wanted, backups->config->name,
+                               LAST_CHANGE_TIMEOUT_MS);
+}
+
 static void shipped(void *arg, const char *target, uint64_t sequence)
 {
     const struct sr_backups *backups = arg;
@@ -116,6 +123,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .is_member = is_member,
                                 .level = level,
                                 .change = change,
+                                .erasure = erasure,
                                 .shipped = shipped,
                                 .arg = backups};
     struct sr_backup_scheduler_options scheduler = {

@@ -22,6 +22,10 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
     sr_random_bytes(&job->token, sizeof(job->token));
     job->token |= 1; /* 0 means nobody */
     int status = sr_target_open(&target, &job->target, err);
+    job->keys = (struct sr_key_keeper){.context = context, .config = config, .target = job->target};
+    if (status == SR_OK) {
+        status = sr_config_open_subject_keys(context->config, config, &job->keys.apart, err);
+    }
     if (status != SR_OK) {
         sr_err_prefix(err, "offsite target %s", config->name);
     }
@@ -31,7 +35,8 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
 void sr_backup_job_close(struct sr_backup_job *job)
 {
     sr_target_close(job->target);
-    job->target = NULL;
+    sr_target_close(job->keys.apart);
+    job->target = job->keys.apart = NULL;
 }
 
 /* ---- Whose is it? ---- */
@@ -189,6 +194,9 @@ static void look_at_record(struct sr_backup_job *job, const Strongroom__OffsiteR
 
 void sr_backup_job_step(struct sr_backup_job *job)
 {
+    if (job->kind == SR_ARCHIVE_CHANGES) {
+        sr_key_keeper_step(&job->keys);
+    }
     Strongroom__OffsiteRecord *record = record_of(job);
     if (record == NULL) {
         return;

@@ -29,12 +29,14 @@
 #include "node/backup/backup.h"
 #include "node/backup/context.h"
 #include "node/backup/metrics.h"
+#include "node/backup/subject_keys.h"
 
 struct sr_backup_job {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
     enum sr_archive_kind kind;
     struct sr_target *target;
+    struct sr_key_keeper keys;
     struct sr_backup_job *full; /* incremental: the job for the full backups of the same target */
 
     /* Any thread. */

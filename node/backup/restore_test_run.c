@@ -129,6 +129,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRe
         .archive_id = entry->archive_id.data,
         .manifest_sha256 = entry->manifest_sha256.data,
         .keys = {.secret = secret},
+        .subjects = {.target = job->subject_keys},
         .work = tests->path,
         .disk_reserve_bytes = options->disk_reserve_bytes,
         .state_bytes = (uint64_t)sr_gauge_read(&sr_store_metrics(options->store)->in_use_bytes),

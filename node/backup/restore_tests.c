@@ -199,6 +199,9 @@ void sr_restore_tests_stop(struct sr_restore_tests *tests)
     pthread_mutex_unlock(&tests->mutex);
     for (unsigned i = 0; i < tests->job_count; i++) {
         sr_target_cancel(tests->jobs[i].target);
+        if (tests->jobs[i].subject_keys != NULL) {
+            sr_target_cancel(tests->jobs[i].subject_keys);
+        }
     }
     if (tests->running) {
         pthread_join(tests->thread, NULL);
@@ -231,7 +234,11 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
         struct sr_target_config target = sr_config_target_of(config, &config->targets[i]);
         *job = (struct restore_test_job){.tests = tests, .config = &config->targets[i]};
         int status = sr_target_open(&target, &job->target, err);
+        if (status == SR_OK) {
+            status = sr_config_open_subject_keys(config, job->config, &job->subject_keys, err);
+        }
         if (status != SR_OK) {
+            sr_target_close(job->target);
             sr_err_prefix(err, "offsite target %s", job->config->name);
             return status;
         }
@@ -277,6 +284,8 @@ int sr_restore_tests_open(const struct sr_restore_tests_options *options,
 void sr_restore_tests_retire(struct sr_restore_tests *tests)
 {
     for (unsigned i = 0; i < tests->job_count; i++) {
+        sr_target_close(tests->jobs[i].subject_keys);
+        tests->jobs[i].subject_keys = NULL;
         sr_target_close(tests->jobs[i].target);
         tests->jobs[i].target = NULL;
     }

@@ -176,6 +176,9 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     pthread_mutex_unlock(&scheduler->mutex);
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         sr_target_cancel(scheduler->jobs[i].target);
+        if (scheduler->jobs[i].keys.apart != NULL) {
+            sr_target_cancel(scheduler->jobs[i].keys.apart);
+        }
     }
     for (unsigned i = 0; i < scheduler->thread_count; i++) {
         pthread_join(scheduler->threads[i].id, NULL);

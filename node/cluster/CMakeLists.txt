@@ -5,5 +5,5 @@ strongroom_library(sr_cluster
     LINK sr_datadir sr_peer sr_applier)
 # Their use of consensus is through headers: the daemon brings it.
 strongroom_library(sr_controller
-    SOURCES audit_policy.c controller_loop.c initial_members.c
+    SOURCES audit_policy.c controller_loop.c eraser.c initial_members.c
     LINK sr_cluster sr_proposer)

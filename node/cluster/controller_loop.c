@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/cluster/audit_policy.h"
+#include "node/cluster/eraser.h"
 #include "proto/level.h"
 
 #define TICK_MS 1000
@@ -25,6 +26,7 @@ struct sr_controller_loop {
     Strongroom__ClusterRecord initial_members;
     Strongroom__MemberRecord members[SR_MEMBERS_MAX];
     Strongroom__MemberRecord *pointers[SR_MEMBERS_MAX];
+    struct sr_eraser eraser;
     pthread_t thread;
     pthread_mutex_t mutex; /* guards stopping */
     pthread_cond_t changed;
@@ -228,6 +230,8 @@ static void *run_rounds(void *arg)
         }
         Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
         sr_audit_report(loop->options.store, &wanted);
+        sr_eraser_tick(&loop->eraser, &loop->options,
+                       sr_controller_feature_level(loop->controller));
     }
     return NULL;
 }

@@ -130,6 +130,11 @@ struct sr_config {
             bytes_per_second; /* of snapshots sent to members that are far behind; 0: no limit */
     } image;
     struct sr_config_offsite *offsite; /* NULL: nothing is backed up */
+
+    struct {
+        char **subjects; /* patterns (proto/subject.h) */
+        unsigned subjects_count;
+    } erasure;
     struct {
         enum sr_log_level level;
         enum sr_log_format format;

@@ -251,6 +251,11 @@ static int check_opens(const struct sr_config_source *source,
     if (status == SR_OK) {
         sr_target_close(target);
     }
+    if (status == SR_OK) {
+        target = NULL;
+        status = sr_config_open_subject_keys(offsite, &offsite->targets[i], &target, &reason);
+        sr_target_close(target);
+    }
     if (status != SR_INVALID && status != SR_REFUSED) {
         return SR_OK;
     }

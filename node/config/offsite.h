@@ -30,6 +30,7 @@ struct sr_config_target {
     char *sse_kms_key;
     enum sr_target_lock lock;
     unsigned lock_days;
+    char *subject_keys_url; /* where the subjects' keys go; NULL: to url */
     bool checksum_sha256;
     char *proxy;
     char *ca_file;
@@ -68,6 +69,11 @@ struct sr_config_offsite {
 /* The settings to open target @from with. Texts are borrowed from the configuration. */
 struct sr_target_config sr_config_target_of(const struct sr_config_offsite *offsite,
                                             const struct sr_config_target *from);
+
+/* Open its subject_keys_url, as sr_target_open. Without one, @ret stays unchanged. */
+int sr_config_open_subject_keys(const struct sr_config_offsite *offsite,
+                                const struct sr_config_target *from, struct sr_target **ret,
+                                struct sr_err *err);
 
 /* Seconds after midnight for a text like "18:30"; -1 when it is malformed. */
 int sr_config_time_of_day(const char *text);

@@ -22,6 +22,7 @@
 #define LOGIN     __typeof__(((struct sr_config *)0)->login)
 #define SNAPSHOT  __typeof__(((struct sr_config *)0)->image)
 #define LOG       __typeof__(((struct sr_config *)0)->log)
+#define ERASURE   __typeof__(((struct sr_config *)0)->erasure)
 #define RETENTION __typeof__(((struct sr_config_offsite *)0)->retention)
 
 #define REQUIRED  CYAML_FLAG_POINTER
@@ -201,6 +202,7 @@ static const cyaml_schema_field_t target_fields[] = {
     TARGET_TEXT(sse_kms_key),
     CYAML_FIELD_ENUM("lock", BY_NAME, TARGET, lock, locks, COUNT(locks)),
     TARGET_NUMBER(lock_days),
+    TARGET_TEXT(subject_keys_url),
     FIELD_BOOL(TARGET, checksum_sha256),
     TARGET_TEXT(proxy),
     TARGET_TEXT(ca_file),
@@ -216,6 +218,11 @@ static const cyaml_schema_value_t target_value = {
     CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, TARGET, target_fields)};
 static const cyaml_schema_value_t text_value = {
     CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 1, TEXT_MAX)};
+
+static const cyaml_schema_field_t erasure_fields[] = {
+    CYAML_FIELD_SEQUENCE("subjects", OPTIONAL, ERASURE, subjects, &text_value, 0,
+                         SR_SUBJECT_PATTERNS_MAX),
+    CYAML_FIELD_END};
 
 static const cyaml_schema_field_t retention_fields[] = {
     CYAML_FIELD_UINT("last", IF_GIVEN, RETENTION, last),
@@ -259,6 +266,7 @@ static const cyaml_schema_field_t config_fields[] = {
     CYAML_FIELD_MAPPING("login", IF_GIVEN, struct sr_config, login, login_fields),
     CYAML_FIELD_MAPPING("image", IF_GIVEN, struct sr_config, image, snapshot_fields),
     CYAML_FIELD_MAPPING_PTR("offsite", OPTIONAL, struct sr_config, offsite, offsite_fields),
+    CYAML_FIELD_MAPPING("erasure", IF_GIVEN, struct sr_config, erasure, erasure_fields),
     CYAML_FIELD_MAPPING("log", IF_GIVEN, struct sr_config, log, log_fields),
     CYAML_FIELD_END};
 

@@ -266,7 +266,7 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
     if (check_name(source, "name", config->name, err) ||
         check_path(source, "data_dir", config->data_dir, err) || check_kek(source, config, err) ||
         check_cluster(source, config, err) || check_ports(source, config, err) ||
-        check_places(source, config, err)) {
+        check_places(source, config, err) || sr_config_validate_erasure(source, config, err)) {
         return SR_INVALID;
     }
     if (config->offsite != NULL &&

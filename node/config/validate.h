@@ -22,6 +22,8 @@ void sr_config_apply_offsite_defaults(const struct sr_config_source *source,
                                       struct sr_config_offsite *offsite);
 int sr_config_validate_offsite(const struct sr_config_source *source,
                                const struct sr_config_offsite *offsite, struct sr_err *err);
+int sr_config_validate_erasure(const struct sr_config_source *source,
+                               const struct sr_config *config, struct sr_err *err);
 /* Check everything else. */
 int sr_config_validate(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err);

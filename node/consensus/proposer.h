@@ -12,6 +12,7 @@
 #include "proto/audit.pb-c.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/offsite.pb-c.h"
+#include "proto/subjects.pb-c.h"
 
 struct sr_proposer;
 
@@ -36,6 +37,10 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
  * feature level is too low. Some member could not apply the change, and would have to stop. */
 enum sr_api_error sr_proposer_backups(struct sr_proposer *proposer,
                                       const Strongroom__OffsiteChange *change, const char *actor,
+                                      unsigned timeout_ms);
+/* The same for the record of erasures. The caller knows that the feature level allows it. */
+enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
+                                      const Strongroom__ErasureChange *change, const char *actor,
                                       unsigned timeout_ms);
 /* The same for a compaction to @revision, as a client asks for it. */
 enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,

@@ -52,6 +52,7 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
         .plan = restore->plan,
         .fetch = restore->fetch,
         .keys = restore->keys,
+        .subjects = restore->subjects,
         .staged = {.writer = sr_create_writer_options(create),
                    .configuration = {create->configuration.data, create->configuration.size},
                    .record = {create->record.data, create->record.size},
@@ -60,6 +61,9 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
         .stopping = restore->fetch->stopping,
         .progress = restore->staged,
         .arg = restore->arg};
+    if (stage.subjects.target == NULL) {
+        stage.subjects.target = restore->targets.list[0];
+    }
     return sr_stage_run(&stage, ret, err);
 }
 

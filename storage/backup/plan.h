@@ -75,8 +75,9 @@ struct sr_plan {
     size_t full_count;
     struct sr_manifest **changes; /* incremental backups that were read, by revision */
     size_t changes_count;
-    int64_t reach_revision; /* the last revision that the target has */
-    uint64_t reach_ms;      /* when it was written; 0: not known */
+    int64_t reach_revision;              /* the last revision that the target has */
+    uint64_t reach_ms;                   /* when it was written; 0: not known */
+    char reach_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
 
     /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
      * point into the lists above. */

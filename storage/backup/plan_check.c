@@ -3,6 +3,7 @@
  * Checks that the chosen archives lead to what was wanted, and explains it when they do not.
  */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "storage/backup/plan_internal.h"
 #include "storage/backup/rfc3339.h"
@@ -47,6 +48,7 @@ int sr_plan_look_at_newest(struct sr_planning *planning, struct sr_err *err)
     if (status == SR_OK && last->said->until_revision >= plan->reach_revision) {
         plan->reach_revision = last->said->until_revision;
         plan->reach_ms = sr_plan_time(last);
+        (void)snprintf(plan->reach_keys, sizeof(plan->reach_keys), "%s", last->said->subject_keys);
     }
     sr_manifest_free(newest);
     return status;

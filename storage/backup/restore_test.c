@@ -164,6 +164,7 @@ static int stage(struct testing *testing, struct sr_stage_result *ret, struct sr
         .plan = testing->plan,
         .fetch = &testing->fetch,
         .keys = &options->keys,
+        .subjects = options->subjects,
         .staged = {.writer = {.dir = testing->state,
                               .keyring = testing->keyring,
                               .cluster_id = testing->cluster_id,
@@ -213,7 +214,9 @@ static bool is_verdict(const struct testing *testing, int status, struct sr_err 
         return false;
     }
     /* A target that is gone, or refuses us, gives the same statuses. So probe it. */
-    if (sr_target_probe(testing->options->target, false, &other) != SR_OK) {
+    struct sr_target *of_keys = testing->options->subjects.target;
+    if (sr_target_probe(testing->options->target, false, &other) != SR_OK ||
+        (of_keys != NULL && sr_target_probe(of_keys, false, &other) != SR_OK)) {
         *err = other;
         return false;
     }

@@ -15,6 +15,7 @@
 #include "base/buf.h"
 #include "proto/archive.pb-c.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/keys/archive_key.h"
 #include "storage/target/target.h"
 
@@ -31,6 +32,7 @@ struct sr_restore_test_options {
     const uint8_t *archive_id;
     const uint8_t *manifest_sha256; /* of its manifest's file */
     struct sr_archive_keyring keys; /* to open the archives with */
+    struct sr_subject_source subjects;
 
     /* How to test, and who does it. */
     const char *work;            /* a directory for this test alone; removed before and after */

@@ -160,11 +160,19 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     stage->staged.until_revision = stage->plan->until_revision;
     stage->staged.until_ms = 0; /* set for the last step only */
     stage->staged.stopping = stage->stopping;
-    int status = sr_staged_open(&stage->staged, &staging.staged, err);
+    struct sr_buf keys = {0};
+    int status = sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target,
+                                     *stage->keys, &keys, err);
+    stage->staged.subject_keys = (struct sr_bytes){keys.data, keys.size};
+    stage->staged.drops_keyless = stage->subjects.drops_keyless;
+    if (status == SR_OK) {
+        status = sr_staged_open(&stage->staged, &staging.staged, err);
+    }
     if (status == SR_OK) {
         status = stage_archives(&staging, &result, err);
     }
     sr_staged_close(staging.staged);
+    sr_buf_wipe(&keys);
     if (status == SR_OK) {
         *ret = result;
     }

@@ -6,7 +6,8 @@
  *   for each archive:  header matches? ──► storage/backup/staging.h ──► totals match?
  *   at the end:        finish, read back from disk ──► revision and state hash match?
  *
- * Blocks. Use it on one thread at a time. It takes less than 64 MB of memory.
+ * Blocks. Use it on one thread at a time. It takes less than 64 MB of memory, and 130 bytes
+ * for each subject.
  */
 #ifndef SR_STORAGE_BACKUP_STAGE_H
 #define SR_STORAGE_BACKUP_STAGE_H
@@ -19,6 +20,7 @@
 #include "storage/backup/fetch.h"
 #include "storage/backup/plan.h"
 #include "storage/backup/staging.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/keys/archive_key.h"
 
 struct sr_stage {
@@ -26,6 +28,7 @@ struct sr_stage {
     const struct sr_fetch *fetch;          /* knows where the archives are; its progress is not
                                             * called */
     const struct sr_archive_keyring *keys; /* recovery_private, or the cluster's secret */
+    struct sr_subject_source subjects;     /* without a target: that of @fetch */
     /* The caller sets writer, configuration, record, revision_bump and mark_compacted. The old
      * cluster's id and the bounds come from the plan. */
     struct sr_staged_options staged;

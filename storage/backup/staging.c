@@ -351,16 +351,17 @@ static void tell_result(const struct sr_staged *staged, struct sr_staged_result 
 {
     const struct sr_state *state = &staged->state;
 
-    *ret =
-        (struct sr_staged_result){.revision = state->revision,
-                                  .compact_revision = state->compact_revision,
-                                  .final_revision = state->revision + staged->options.revision_bump,
-                                  .index = state->applied_index,
-                                  .term = state->term,
-                                  .time_ms = staged->time_ms,
-                                  .versions = staged->versions,
-                                  .requests = sr_requests_count(staged->writer->store),
-                                  .state_hash_is_original = staged->original};
+    *ret = (struct sr_staged_result){.revision = state->revision,
+                                     .compact_revision = state->compact_revision,
+                                     .final_revision = sr_store_revision(staged->writer->store),
+                                     .erased = staged->erased,
+                                     .keyless = staged->keyless,
+                                     .index = state->applied_index,
+                                     .term = state->term,
+                                     .time_ms = staged->time_ms,
+                                     .versions = staged->versions,
+                                     .requests = sr_requests_count(staged->writer->store),
+                                     .state_hash_is_original = staged->original};
     memcpy(ret->state_hash, state->hash, sizeof(ret->state_hash));
 }
 
@@ -377,6 +378,9 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
     status = finish_state(staged, err);
     if (status == SR_NO_SPACE) {
         return sr_err_prefix(err, "stage an archive");
+    }
+    if (status == SR_OK) {
+        status = sr_staged_take_subjects(staged, err);
     }
     if (status == SR_OK) {
         tell_result(staged, ret);

@@ -36,6 +36,8 @@ struct sr_staged_options {
      * revision get an error, and throw their caches away. */
     bool mark_compacted;
     int64_t compact_revision; /* the new state is compacted here at least; -1, 0: it need not be */
+    struct sr_bytes subject_keys; /* opened (subject_keys.h); borrowed; empty: there are none */
+    bool drops_keyless;           /* as in struct sr_subject_source */
     /* Set it from any thread: finish ends soon, with SR_CLOSED. NULL: never. */
     const atomic_bool *stopping;
 };
@@ -69,6 +71,8 @@ struct sr_staged_result {
     uint64_t time_ms; /* of the last mark at or before it; 0: none */
     uint64_t versions;
     uint64_t requests;
+    uint64_t erased;  /* records that were deleted, since their subjects are erased */
+    uint64_t keyless; /* likewise, since their keys are lost */
     uint8_t state_hash[32];
     bool state_hash_is_original; /* the old cluster had the same hash at this revision */
 };

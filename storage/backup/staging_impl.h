@@ -37,6 +37,8 @@ struct sr_staged {
     uint64_t requests;
     uint64_t time_ms;
     struct sr_buf audit_record; /* empty: that of the full backup */
+    uint64_t erased, keyless;   /* as in struct sr_staged_result */
+    bool has_sealed;            /* changes had values of subjects */
     bool original;              /* state.hash is that of the old cluster */
     EVP_MD_CTX *sum;            /* over all versions, as they were put */
 
@@ -60,6 +62,10 @@ int sr_staged_put_changes(struct sr_staged *staged, const struct sr_snapshot_chu
 int sr_staged_end_changes(struct sr_staged *staged, struct sr_err *err);
 /* Add @size bytes of packed versions to the sum. SR_CRYPTO. */
 int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struct sr_err *err);
+
+/* staging_subjects.c: give the verified state its subjects' keys, and delete the records of erased
+ * subjects. SR_CORRUPT, SR_CLOSED, SR_NO_SPACE. It cannot be repeated. */
+int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err);
 
 /* staging_verify.c: read all versions back from disk and compare them with what was put. Then read
  * everything that a snapshot would need. SR_CORRUPT, SR_CLOSED. */

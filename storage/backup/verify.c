@@ -24,6 +24,7 @@ struct verifying {
     struct sr_verified *verified;
     struct sr_planning planning;
     struct sr_plan_wish wish;
+    struct sr_subject_keys_name needed;
     struct sr_manifest **list; /* that are being checked */
     size_t count;              /* that are opened */
     int64_t reach;             /* the highest revision of all manifests */
@@ -153,6 +154,7 @@ static int open_manifests(struct verifying *verifying, const struct sr_object_pa
     verifying->count =
         before + sr_plan_believe(&verifying->planning, fresh, verifying->count - before);
     for (size_t i = before; i < verifying->count; i++) {
+        sr_subject_keys_need(&verifying->needed, verifying->list[i]->said->subject_keys);
         int64_t reach = verifying->list[i]->said->until_revision;
         verifying->reach = reach > verifying->reach ? reach : verifying->reach;
     }
@@ -268,6 +270,22 @@ static void check_age(struct verifying *verifying)
     }
 }
 
+static int verify_subject_keys(struct verifying *verifying, struct sr_err *err)
+{
+    const struct sr_verify *verify = verifying->verify;
+    struct sr_buf keys = {0};
+    int status = sr_subject_keys_fetch(&verify->subjects, verify->targets.list[0],
+                                       &verifying->needed, verifying->planning.plan->fingerprint,
+                                       (struct sr_archive_keyring){.recovery_private = verify->key},
+                                       &keys, err);
+    sr_buf_wipe(&keys);
+    if (is_fault(status)) {
+        note_fault(verifying, err->text);
+        return SR_OK;
+    }
+    return status;
+}
+
 int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struct sr_err *err)
 {
     struct verifying verifying = {.verify = verify,
@@ -288,6 +306,9 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
     }
     if (status == SR_OK) {
         status = verify_changes(&verifying, err);
+    }
+    if (status == SR_OK && verifying.needed.point.epoch > 0) {
+        status = verify_subject_keys(&verifying, err);
     }
     if (status == SR_OK) {
         check_age(&verifying);

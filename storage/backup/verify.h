@@ -16,12 +16,14 @@
 
 #include "storage/backup/parallel.h"
 #include "storage/backup/plan.h"
+#include "storage/backup/subject_keys.h"
 
 struct sr_verify {
     struct sr_targets targets; /* one archive at a time for each */
     /* Only cluster_id, signed_by, target and revision_min are used. */
     struct sr_plan_wish wish;
     const struct sr_recovery_private *key; /* NULL: compare digests only */
+    struct sr_subject_source subjects;
     size_t slice;                /* incremental manifests read at a time; 0: 4096, some 40 MB */
     const atomic_bool *stopping; /* NULL: never. Set it from any thread: SR_CLOSED, soon */
     /* Called after each archive, on any thread, but never on two at once. @fault: NULL if the

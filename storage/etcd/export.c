@@ -25,15 +25,21 @@ struct export
     struct sr_bolt_writer *writer;
     struct sr_snapshot_header header; /* its parts are gone once the next chunk is read */
     EVP_MD_CTX *digest;
+    struct sr_subject_cipher *cipher;
+    struct sr_buf plain;
     struct sr_buf value;  /* of the pair that is being written */
     struct sr_buf leases; /* struct sr_lease of each: the snapshot has them before the keys */
 };
 
 /* ---- Pairs ---- */
 
-static int add_version(struct export *export, const struct sr_snapshot_version *version,
+static int add_version(struct export *export, struct sr_snapshot_version *version,
                        struct sr_err *err)
 {
+    int status = etcd_pair_open(export->cipher, version, &export->plain, err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
+    }
     uint8_t name[ETCD_TOMBSTONE_BYTES];
     size_t size = etcd_pair_pack(version, name, &export->value);
     return sr_bolt_writer_add(export->writer, (struct sr_bytes){name, size},
@@ -249,8 +255,9 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
 {
     struct export export = {.sink = sink, .stopping = stopping, .digest = EVP_MD_CTX_new()};
     sr_check(export.digest != NULL);
+    export.cipher = sr_subject_cipher_new(sr_store_subjects(store));
     int status = EVP_DigestInit_ex(export.digest, EVP_sha256(), NULL) == 1
-                     ? sr_snapshot_reader_open(store, &export.reader, err)
+                     ? sr_snapshot_reader_open_bare(store, 0, &export.reader, err)
                      : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     if (status == SR_OK) {
         status = write_file(&export, err);
@@ -258,6 +265,8 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     sr_snapshot_reader_close(export.reader);
     EVP_MD_CTX_free(export.digest);
     sr_buf_wipe(&export.value);
+    sr_buf_wipe(&export.plain);
+    sr_subject_cipher_free(export.cipher);
     sr_buf_close(&export.leases);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "export to etcd");
 }

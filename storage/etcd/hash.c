@@ -21,6 +21,7 @@ struct hashing {
     unsigned lookups; /* with `view` */
     bool all_dead;    /* no key is alive at the wanted revision */
     struct sr_buf value;
+    struct sr_buf plain;
 };
 
 static int renew_view(struct hashing *hashing, struct sr_err *err)
@@ -70,7 +71,7 @@ static int counts(struct hashing *hashing, const struct sr_snapshot_version *ite
                                                                                 : status;
 }
 
-static int add_version(struct hashing *hashing, const struct sr_snapshot_version *item,
+static int add_version(struct hashing *hashing, struct sr_snapshot_version *item,
                        struct sr_err *err)
 {
     struct sr_etcd_hash *result = hashing->result;
@@ -82,6 +83,10 @@ static int add_version(struct hashing *hashing, const struct sr_snapshot_version
         if (status != SR_OK) {
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
+    }
+    int status = etcd_pair_open(sr_view_cipher(hashing->view), item, &hashing->plain, err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }
     uint8_t name[ETCD_TOMBSTONE_BYTES];
     size_t name_size = etcd_pair_pack(item, name, &hashing->value);
@@ -130,7 +135,7 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
     struct hashing hashing = {.store = store, .result = ret};
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open(store, &reader, err);
+    int status = sr_snapshot_reader_open_bare(store, 0, &reader, err);
     while (status == SR_OK && !chunk.last) {
         status = atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "it is to stop")
                                        : sr_snapshot_reader_next(reader, &chunk, err);
@@ -143,5 +148,6 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
     sr_view_close(hashing.view);
     sr_snapshot_reader_close(reader);
     sr_buf_wipe(&hashing.value);
+    sr_buf_wipe(&hashing.plain);
     return status;
 }

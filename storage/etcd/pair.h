@@ -6,11 +6,17 @@
 #define SR_STORAGE_ETCD_PAIR_H
 
 #include "storage/etcd/layout.h"
+#include "storage/mvcc/subject_value.h"
 #include "storage/snapshot/format.h"
 
 /* Make the pair of @item: its name in @name, its value in @value, which is emptied before. Returns
  * the size of the name. */
 size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_TOMBSTONE_BYTES],
                       struct sr_buf *value);
+
+/* If the value of @item is sealed, open it into @plain, which the caller wipes. Fails as
+ * sr_subject_open. */
+int etcd_pair_open(struct sr_subject_cipher *cipher, struct sr_snapshot_version *item,
+                   struct sr_buf *plain, struct sr_err *err);
 
 #endif

@@ -26,6 +26,7 @@ struct flush {
     struct sr_state state;
     struct sr_compaction compaction;
     struct sr_index_buffer index_buffer;
+    struct sr_subject_file subject_file;
     struct sr_buf scratch;
     bool may_remove; /* no pin is held */
     int64_t limit;   /* how far compaction may go */
@@ -115,6 +116,10 @@ static int fill(struct flush *flush, struct sr_err *err)
             status = sr_leases_write(store, flush->txn, flush->memtable, err);
         }
         if (status == SR_OK) {
+            status = sr_subject_file_write(store, flush->txn, flush->state.subjects,
+                                           &flush->subject_file, err);
+        }
+        if (status == SR_OK) {
             status = sr_parts_write(store, flush->txn, flush->memtable->parts, err);
         }
     }
@@ -163,6 +168,9 @@ static int commit(struct flush *flush, struct sr_err *err)
     }
     if (status == 0 && flush->state.leases_granted > 0) {
         sr_leases_written(store);
+    }
+    if (status == 0 && flush->memtable != NULL) {
+        sr_subject_file_committed(store, &flush->subject_file);
     }
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "commit", err);
 }
@@ -323,6 +331,7 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     while (status == SR_OK && again) {
         status = flush_some(store, &again, &local);
     }
+    status = status == SR_OK ? sr_subject_file_tidy(store, &local) : status;
     sr_store_refresh(store);
     if (status == SR_OK) {
         return SR_OK;
@@ -337,62 +346,12 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     return sr_store_fail(store, &local);
 }
 
-static uint64_t table_bytes(const MDB_stat *stat)
-{
-    return (uint64_t)stat->ms_psize *
-           (stat->ms_branch_pages + stat->ms_leaf_pages + stat->ms_overflow_pages);
-}
-
-static void refresh_sizes(struct sr_store *store)
-{
-    struct sr_lmdb *lmdb = &store->lmdb;
-    const MDB_dbi tables[] = {lmdb->meta,    lmdb->epoch, lmdb->idx,     lmdb->log,
-                              lmdb->request, lmdb->lease, lmdb->attached};
-    size_t count = sizeof(tables) / sizeof(tables[0]) - (atomic_load(&lmdb->has_leases) ? 0 : 2);
-    uint64_t in_use = 0;
-    MDB_txn *txn;
-    MDB_envinfo info;
-    MDB_stat stat;
-    MDB_val format;
-
-    if (mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn) != 0) {
-        return;
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (mdb_stat(txn, tables[i], &stat) != 0) {
-            continue;
-        }
-        in_use += table_bytes(&stat);
-        if (tables[i] != lmdb->idx) {
-            continue;
-        }
-        store->idx_leaves = stat.ms_leaf_pages;
-        sr_gauge_set(&store->metrics.unindexed_entries,
-                     (int64_t)sr_index_buffer_count(&store->index_buffer));
-        sr_gauge_set(&store->metrics.keys,
-                     (int64_t)(stat.ms_entries + sr_index_buffer_count(&store->index_buffer)));
-    }
-    if (atomic_load(&lmdb->has_audit) && mdb_stat(txn, lmdb->audit, &stat) == 0) {
-        in_use += table_bytes(&stat);
-        sr_gauge_set(&store->metrics.audit_bytes, (int64_t)table_bytes(&stat));
-    }
-    sr_gauge_set(&store->metrics.in_use_bytes, (int64_t)in_use);
-    if (mdb_env_info(lmdb->env, &info) == 0 &&
-        sr_meta_get(lmdb, txn, "format", &format, NULL) == SR_OK) {
-        uint64_t bytes = (info.me_last_pgno + 1) * lmdb->page_bytes;
-        sr_gauge_set(&store->metrics.database_bytes, (int64_t)bytes);
-        sr_read_around(format.mv_data, lmdb->page_bytes, info.me_mapsize, bytes,
-                       store->options.memory_bytes);
-    }
-    mdb_txn_abort(txn);
-}
-
 void sr_store_refresh(struct sr_store *store)
 {
     bool has_space = atomic_load(&store->has_space);
 
     sr_lmdb_enter(&store->lmdb);
-    refresh_sizes(store);
+    sr_store_refresh_sizes(store);
     has_free(store, store->options.disk_reserve_bytes, &has_space);
     atomic_store(&store->has_space, has_space);
 }

@@ -18,6 +18,8 @@
 #define SR_STORE_SHORT 2u
 /* Another: there is an audit log. */
 #define SR_STORE_AUDIT 4u
+/* Another: values may be sealed under the keys of subjects. */
+#define SR_STORE_SUBJECTS 8u
 
 /* Write both to a new file. *@ret_dek_id is the data key that encrypts the names in it. */
 int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,

@@ -15,6 +15,7 @@
 
 #include "proto/limits.h"
 #include "storage/audit/block.h"
+#include "storage/keys/subject_table.h"
 #include "storage/mvcc/memtable_leases.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/part.h"
@@ -31,6 +32,7 @@ struct sr_state {
     uint16_t configuration_size;
     uint8_t configuration[SR_CONFIGURATION_BYTES_MAX];
     struct sr_audit_span audit; /* zeros: there is no entry */
+    struct sr_subjects_point subjects;
     struct sr_request_clock requests;
     uint64_t leases_granted; /* ever: the number of the last lease; 0: there was none */
 };

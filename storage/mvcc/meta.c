@@ -129,5 +129,10 @@ int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state 
     if (status == SR_OK) {
         status = sr_audit_span_load(decryptor, txn, &ret_state->audit, err);
     }
+    if (status == SR_OK) {
+        struct sr_subject_file file = {0};
+        status = sr_subject_file_find(decryptor, txn, &file, err);
+        ret_state->subjects = file.point;
+    }
     return status == SR_OK ? read_clock(decryptor, txn, &ret_state->requests, err) : status;
 }

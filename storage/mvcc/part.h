@@ -37,6 +37,7 @@ enum sr_part_id {
     SR_PART_USERS,    /* storage/state/users_record.c */
     SR_PART_SESSIONS, /* storage/state/sessions.c */
     SR_PART_AUDIT,    /* storage/state/audit_record.c */
+    SR_PART_ERASURE,  /* storage/state/erasure_record.c */
     SR_PARTS
 };
 

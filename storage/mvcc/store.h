@@ -191,7 +191,8 @@ struct sr_store_metrics {
     struct sr_counter leases_granted;
     struct sr_counter leases_revoked; /* by clients */
     struct sr_counter leases_expired;
-    struct sr_counter passed_over; /* skipped: no command in any version */
+    struct sr_counter passed_over;     /* skipped: no command in any version */
+    struct sr_counter unopened_values; /* no key opens them, though nobody erased it */
     struct sr_counter flushed_entries;
     struct sr_counter scrub_bytes;
     struct sr_gauge scrub_percent;     /* of the pass that runs; 100: none does */
@@ -200,6 +201,9 @@ struct sr_store_metrics {
     struct sr_gauge audit_entries;     /* this and the next two: sr_audit_report */
     struct sr_gauge audit_enabled;
     struct sr_gauge audit_lacking;
+    struct sr_gauge subjects, subjects_bytes; /* that have a key; memory for them */
+    struct sr_gauge erasures_pending;
+    struct sr_gauge erasure_problems; /* targets that have one */
     struct sr_gauge open_views;
     struct sr_gauge memtable_entries; /* active and frozen */
     struct sr_gauge memtable_bytes;

@@ -19,10 +19,12 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "storage/keys/subject_cipher.h"
 #include "storage/mvcc/index_buffer.h"
 #include "storage/mvcc/lmdb.h"
 #include "storage/mvcc/memtable.h"
 #include "storage/mvcc/mvcc.h"
+#include "storage/mvcc/subject_file.h"
 
 struct sr_requests; /* storage/mvcc/request_ids.h */
 struct sr_leases;   /* storage/mvcc/lease_table.h */
@@ -57,12 +59,14 @@ struct sr_store {
     struct sr_part *parts[SR_PARTS]; /* after the last command applied; NULL: there is none yet */
     struct sr_applying *applying;    /* NULL before the first entry */
     struct sr_leases *leases;        /* has a mutex of its own */
+    struct sr_subjects *subjects;    /* likewise */
     struct sr_view *writer;
     uint64_t frozen_index; /* applied index of the last freeze */
     int64_t rung_revision; /* that the bells have told */
 
     /* Flush thread. */
     struct sr_compaction compaction;
+    struct sr_subject_file subject_file;
     struct sr_part *parts_durable[SR_PARTS]; /* what LMDB has */
     size_t idx_leaves;                       /* of the index in LMDB, at the last refresh */
     struct sr_decryptor decryptor;
@@ -174,6 +178,8 @@ struct sr_view {
     int broken;      /* not SR_OK: opening failed, err says why, and reads return this */
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
+    struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
+    struct sr_buf *shown; /* gets the struct sr_subject of each value in an answer; may be NULL */
     struct sr_err err;
 };
 
@@ -212,6 +218,8 @@ int64_t sr_pin_limit(struct sr_store *store, int64_t target);
 int sr_store_index_rest(struct sr_store *store, struct sr_err *err);
 /* Refresh has_space and the gauges of the database. */
 void sr_store_refresh(struct sr_store *store);
+/* sizes.c: only the gauges. */
+void sr_store_refresh_sizes(struct sr_store *store);
 
 /* compaction.c */
 bool sr_compaction_is_pending(const struct sr_compaction *compaction);

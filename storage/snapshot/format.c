@@ -24,6 +24,7 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
     uint32_t flags = header->state.requests.runs ? SR_SNAPSHOT_FLAG_CLOCK : 0;
     flags |= header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
     flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
+    flags |= header->state.subjects.epoch > 0 ? SR_SNAPSHOT_FLAG_SUBJECTS : 0;
     for (size_t id = 0; id < SR_PARTS; id++) {
         flags |= header->parts[id].packed.size > 0 ? sr_part_rows[id].snapshot_flag : 0;
     }
@@ -32,7 +33,8 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
 
 static uint32_t known_flags(void)
 {
-    uint32_t flags = SR_SNAPSHOT_FLAG_CLOCK | SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT;
+    uint32_t flags = SR_SNAPSHOT_FLAG_CLOCK | SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT |
+                     SR_SNAPSHOT_FLAG_SUBJECTS;
     for (size_t id = 0; id < SR_PARTS; id++) {
         sr_check((flags & sr_part_rows[id].snapshot_flag) == 0);
         flags |= sr_part_rows[id].snapshot_flag;
@@ -100,6 +102,10 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
     }
     if (state->audit.head.number > 0) {
         sr_audit_span_pack(&state->audit, out);
+    }
+    if (state->subjects.epoch > 0) {
+        sr_buf_append_u32(out, state->subjects.epoch);
+        sr_buf_append_u32(out, state->subjects.rows);
     }
 }
 
@@ -179,6 +185,11 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     }
     if ((features & SR_SNAPSHOT_FLAG_AUDIT) != 0) {
         sr_audit_span_read(&reader, &state->audit);
+    }
+    if ((features & SR_SNAPSHOT_FLAG_SUBJECTS) != 0) {
+        state->subjects.epoch = sr_read_u32(&reader);
+        state->subjects.rows = sr_read_u32(&reader);
+        reader.failed |= state->subjects.epoch == 0;
     }
     if (status != SR_OK || reader.failed || sr_reader_left(&reader) > 0 || !is_possible(&header)) {
         return sr_err_set(err, SR_CORRUPT, "impossible header");

@@ -13,13 +13,17 @@
  *                with incompatible flag 2: the clock of remembered requests
  *                (storage/mvcc/request_clock.h);
  *                with incompatible flag 4: leases ever granted u64, those that there are u64;
- *                with incompatible flag 64: base and head of the audit log, each number u64, hash
- * 32 'L' leases   see leases.h 'R' requests number u64, size u32 and record
- * (storage/mvcc/request_record.h) 'A' audit    size u32 and block (storage/audit/block.h). A
- * position counts their entries in `request`, after the last request 'V' versions revision u64,
- * size of the name u16, header 32 (storage/mvcc/record.h), name, value; only those that a
- * compaction to the compact revision would leave 'T' trailer  requests u64, versions u64, bytes of
- * the chunks before u64
+ *                with incompatible flag 64: base and head of the audit log, each number u64 and
+ *                hash 32;
+ *                with incompatible flag 256: epoch u32 and rows u32 of the subjects' keys
+ *   'L' leases   see leases.h
+ *   'S' subjects a piece of their keys (storage/keys/subject_table.h); never in an archive
+ *   'R' requests number u64, size u32 and record (storage/mvcc/request_record.h)
+ *   'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
+ *                `request`, after the last request
+ *   'V' versions revision u64, size of the name u16, header 32 (storage/mvcc/record.h), name,
+ *                value; only those that a compaction to the compact revision would leave
+ *   'T' trailer  requests u64, versions u64, bytes of the chunks before u64
  *
  * The id of a snapshot is the beginning of the SHA-256 of its header, so two snapshots of the same
  * point have the same id.
@@ -45,10 +49,13 @@
 #define SR_SNAPSHOT_FLAG_LEASES 4u
 /* Another: there is an audit log. It needs feature level 7. */
 #define SR_SNAPSHOT_FLAG_AUDIT 64u
+/* Another: the keys of subjects follow. It needs feature level 7. */
+#define SR_SNAPSHOT_FLAG_SUBJECTS 256u
 
 enum sr_snapshot_kind {
     SR_SNAPSHOT_HEADER = 'H',
     SR_SNAPSHOT_LEASES = 'L',
+    SR_SNAPSHOT_SUBJECTS = 'S',
     SR_SNAPSHOT_REQUESTS = 'R',
     SR_SNAPSHOT_AUDIT = 'A',
     SR_SNAPSHOT_VERSIONS = 'V',

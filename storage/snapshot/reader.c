@@ -190,11 +190,28 @@ static int fill_slice(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
     return status;
 }
 
+/* The keys of subjects follow the leases. SR_NOT_FOUND: @chunk comes after them. */
+static int fill_subjects(struct sr_snapshot_reader *reader, uint64_t chunk, struct sr_err *err)
+{
+    struct sr_subjects_point point = reader->state.subjects;
+    uint64_t piece =
+        chunk - 1 - sr_snapshot_lease_chunks(reader->leases.size / sizeof(struct sr_lease));
+    if (point.epoch == 0 || piece > point.rows / SR_SUBJECT_PIECE_ROWS) {
+        return SR_NOT_FOUND;
+    }
+    sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_SUBJECTS);
+    return sr_subjects_pack(reader->store->subjects, point, (uint32_t)piece * SR_SUBJECT_PIECE_ROWS,
+                            &reader->chunk, err);
+}
+
 static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
     int status = SR_OK;
 
+    if (reader->chunk.size > 0 && reader->chunk.data[0] == SR_SNAPSHOT_SUBJECTS) {
+        sr_buf_wipe(&reader->chunk);
+    }
     sr_buf_clear(&reader->chunk);
     if (after->chunk == 0) {
         sr_buf_append(&reader->chunk, reader->header.data, reader->header.size);
@@ -205,6 +222,10 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
         sr_snapshot_leases_pack(&reader->leases, (after->chunk - 1) * SR_SNAPSHOT_LEASES_A_CHUNK,
                                 &reader->chunk);
         return check_pin(reader, err);
+    }
+    int keys = fill_subjects(reader, after->chunk, err);
+    if (keys != SR_NOT_FOUND) {
+        return keys;
     }
     while (status == SR_OK) {
         status = fill_slice(reader, after, err);

@@ -87,6 +87,9 @@ static int take_point(struct sr_snapshot_reader *reader, struct sr_view *view, s
     }
     reader->compacted = compaction.target == reader->state.compact_revision &&
                         !sr_compaction_is_pending(&compaction);
+    if (reader->bare) {
+        reader->state.subjects = (struct sr_subjects_point){0};
+    }
     status = make_header(reader, view, err);
     reader->position.request = reader->request_first;
     reader->info.index = reader->state.applied_index;

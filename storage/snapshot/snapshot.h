@@ -78,13 +78,14 @@ struct sr_snapshot_info {
 /* Begin to read a snapshot of @store, as its last flush left it. Until the reader is closed,
  * compaction and the forgetting of request ids wait for it, but not for ever. They continue after
  * SR_SNAPSHOT_PIN_MS_MAX, or when the disk runs into its reserve. From then on the reader returns
- * SR_REFUSED, and the snapshot has to start again at a later point.
- * SR_NOT_FOUND: nothing is flushed yet. SR_LIMIT: there are too many views or readers; try again
- * later. Any other status: the store failed. */
+ * SR_REFUSED, and the snapshot has to start again at a later point. So it has if an erasure
+ * destroys a key before the subjects' keys were read. SR_NOT_FOUND: nothing is flushed yet.
+ * SR_LIMIT: there are too many views or readers; try again later. Any other status: the store
+ * failed. */
 int sr_snapshot_reader_open(struct sr_store *store, struct sr_snapshot_reader **ret,
                             struct sr_err *err);
-/* The same for a backup that leaves the cluster: without the backup catalogue and its secret, and
- * with @cluster_id in the header. */
+/* The same for a backup that leaves the cluster: without the backup catalogue, its secret and the
+ * subjects' keys, and with @cluster_id in the header. */
 int sr_snapshot_reader_open_bare(struct sr_store *store, uint64_t cluster_id,
                                  struct sr_snapshot_reader **ret, struct sr_err *err);
 void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_snapshot_info *ret);

@@ -77,6 +77,16 @@ static int put_leases(struct sr_snapshot_writer *writer, struct sr_reader *reade
     return sr_snapshot_leases_put(writer->store, reader, err);
 }
 
+static int put_subjects(struct sr_snapshot_writer *writer, struct sr_reader *reader,
+                        struct sr_err *err)
+{
+    struct sr_store *store = writer->store;
+    int status = sr_subjects_unpack(store->subjects, writer->point.state.subjects.epoch,
+                                    sr_read_bytes(reader, sr_reader_left(reader)), err);
+    store->apply.subjects = sr_subjects_point(store->subjects);
+    return status;
+}
+
 static int put_requests(struct sr_snapshot_writer *writer, struct sr_reader *reader,
                         struct sr_err *err)
 {
@@ -189,6 +199,10 @@ static int put_trailer(struct sr_snapshot_writer *writer, struct sr_bytes data, 
         !sr_audit_link_equal(&writer->store->apply.audit.head, &writer->point.state.audit.head)) {
         status = sr_err_set(err, SR_CORRUPT, "the audit log does not end at its head");
     }
+    if (status == SR_OK && memcmp(&writer->store->apply.subjects, &writer->point.state.subjects,
+                                  sizeof(struct sr_subjects_point)) != 0) {
+        status = sr_err_set(err, SR_CORRUPT, "keys of subjects are missing");
+    }
     writer->position.revision = SR_SNAPSHOT_END;
     return status;
 }
@@ -207,6 +221,8 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
         return put_header(writer, chunk->data, err);
     case SR_SNAPSHOT_LEASES:
         return put_leases(writer, &reader, err);
+    case SR_SNAPSHOT_SUBJECTS:
+        return put_subjects(writer, &reader, err);
     case SR_SNAPSHOT_REQUESTS:
         return put_requests(writer, &reader, err);
     case SR_SNAPSHOT_AUDIT:

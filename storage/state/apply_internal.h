@@ -9,12 +9,14 @@
 #include "proto/command.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/audit_apply.h"
+#include "storage/state/erasure_record.h"
 
 /* What the apply thread keeps between entries. */
 struct sr_applying {
     struct sr_arena arena; /* one command, unpacked */
     struct sr_statehash *hash;
     struct sr_auditing audit;
+    struct sr_subject_patterns patterns;
     struct sr_access *access;    /* who may do what, at this point of the log */
     struct sr_outcome *outcomes; /* wanted ones of the entry, until it is visible */
     size_t outcome_count;

@@ -109,6 +109,9 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
         return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
     case STRONGROOM__COMMAND__OPERATION_OFFSITE:
         return is_routine_backup(command->offsite);
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET &&
+               command->erasure->target->problem[0] != 0;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE && !has_keys;
     case STRONGROOM__COMMAND__OPERATION_AUTH:

@@ -220,7 +220,7 @@ unsigned sr_store_cluster_level(struct sr_store *store)
         level = needs_trust(record) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
     }
     strongroom__cluster_record__free_unpacked(record, NULL);
-    if (sr_store_audit_epoch(store) > 0) {
+    if (sr_store_audit_epoch(store) > 0 || atomic_load(&store->part_epochs[SR_PART_ERASURE]) > 0) {
         return SR_FEATURE_LEVEL_AUDIT;
     }
     return sr_leases_granted(store) > 0 ? SR_FEATURE_LEVEL_LEASES : level;

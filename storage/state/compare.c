@@ -6,6 +6,7 @@
  */
 #include "storage/state/compare.h"
 
+#include "storage/mvcc/subject_value.h"
 #include "storage/state/range.h"
 
 static int order_of(int64_t a, int64_t b)
@@ -89,10 +90,13 @@ static int holds_for(const Etcdserverpb__Compare *compare, struct sr_view *view,
         expected = sr_bytes_from(compare->value);
     }
     struct sr_buf value = {0};
-    int status = sr_view_value(view, key, version, &value, err);
+    int status = sr_view_plain_value(view, key, version, &value, err);
     if (status == SR_OK) {
         *ret_holds = result_holds(
             compare, sr_bytes_compare((struct sr_bytes){value.data, value.size}, expected));
+    } else if (status == SR_NOT_FOUND) {
+        *ret_holds = false; /* erased: as if there were no key */
+        status = SR_OK;
     }
     sr_buf_close(&value);
     return status;

@@ -15,6 +15,8 @@
 #include "storage/state/lease.h"
 #include "storage/state/lease_access.h"
 #include "storage/state/revision.h"
+#include "storage/state/subject_answer.h"
+#include "storage/state/subject_command.h"
 #include "storage/state/txn.h"
 #include "storage/state/users_record.h"
 
@@ -67,6 +69,8 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
     struct sr_change change = sr_change_begin(store, store->applying->hash);
     int status = SR_OK;
     change.touched = store->applying->audit.is_on ? &store->applying->audit.description.keys : NULL;
+    change.patterns = &store->applying->patterns;
+    change.subjects_known = sr_subjects_are_known(store, command);
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
         status = apply_put(&change, command->put, reply, &outcome->error, err);
@@ -107,6 +111,10 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
     case STRONGROOM__COMMAND__OPERATION_AUTH:
         status = sr_users_apply(store, store->applying->hash, command->auth, command->wall_ms,
                                 &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        status = sr_erasure_apply(&change, command->erasure, command->wall_ms, reply,
+                                  &outcome->error, err);
         break;
     default:
         return sr_err_set(err, SR_FORMAT, "an operation that this version does not know");
@@ -161,6 +169,9 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         if (status == SR_OK) {
             status = sr_requests_find(store, &name, outcome, err);
         }
+        if (status == SR_OK) {
+            status = sr_subject_answer_open(store, outcome, err);
+        }
         if (status != SR_NOT_FOUND) {
             store->applying->audit.is_silent = true;
             return status;
@@ -170,6 +181,11 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     if (outcome->error == SR_API_NONE && has_id && sr_requests_are_full(store)) {
         outcome->error = SR_API_TOO_MANY_REQUESTS;
     }
+    if (outcome->error == SR_API_NONE) {
+        outcome->error = sr_subject_command_admit(store, &store->applying->patterns, command);
+        /* Its node proposes it again. */
+        store->applying->audit.is_silent = outcome->error == SR_API_SUBJECT_KEY_CHANGED;
+    }
     if (outcome->error != SR_API_NONE) {
         outcome->revision = store->apply.revision;
         return SR_OK; /* not remembered: without the alarm, the same request may succeed */
@@ -177,7 +193,10 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     struct sr_reply reply = {.wanted = wanted || has_id,
                              .limit = body_limit(store->applying, wanted)};
     int64_t before = store->apply.revision;
+    struct sr_buf shown = {0};
+    store->writer->shown = has_id ? &shown : NULL;
     int status = execute(store, command, outcome, &reply, err);
+    store->writer->shown = NULL;
     sr_check(store->apply.revision - before <= 1);
     if (status == SR_OK && outcome->error == SR_API_NONE) {
         (void)sr_reply_fits(&reply);
@@ -188,8 +207,9 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     /* When the members have changed meanwhile, the request is sent again, maybe with the same id.
      * So this outcome is not remembered. */
     if (status == SR_OK && has_id && outcome->error != SR_API_CLUSTER_CHANGED) {
-        sr_requests_remember(store, &name, outcome, reply.too_large);
+        status = sr_subject_answer_remember(store, &name, outcome, reply.too_large, &shown, err);
     }
+    sr_buf_close(&shown);
     if (status == SR_OK && reply.too_large) {
         outcome->error =
             outcome->revision > before ? SR_API_ANSWER_FORGOTTEN : SR_API_RESPONSE_TOO_LARGE;

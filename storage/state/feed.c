@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "storage/mvcc/events.h"
+#include "storage/mvcc/subject_value.h"
 #include "storage/state/response.h"
 
 enum { RESPONSE_EVENTS = 11 };
@@ -15,6 +16,7 @@ enum { TYPE_DELETE = 1 };
 
 struct sr_feed {
     struct sr_events events;
+    struct sr_buf opened; /* the value of the current event, if that was sealed */
 };
 
 bool sr_feed_is_whole(const struct sr_view *view, int64_t revision)
@@ -26,6 +28,7 @@ struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_feed_place place,
                              const struct sr_interval *interval)
 {
     struct sr_feed *feed = sr_alloc(sizeof(*feed));
+    feed->opened = (struct sr_buf){0};
     sr_events_open(&feed->events, view, place.revision, place.sub, interval);
     return feed;
 }
@@ -34,14 +37,30 @@ void sr_feed_close(struct sr_feed *feed)
 {
     if (feed != NULL) {
         sr_events_close(&feed->events);
+        sr_buf_wipe(&feed->opened);
         sr_free(feed);
     }
+}
+
+/* Open the value of the current event. False: it has no key any more, and the event is left out. */
+static bool open_value(struct sr_feed *feed)
+{
+    struct sr_events *events = &feed->events;
+    sr_buf_clear(&feed->opened);
+    sr_buf_append(&feed->opened, events->value.data, events->value.size);
+    int status = sr_view_unseal(events->view, events->key, &feed->opened, NULL);
+    events->value = (struct sr_bytes){feed->opened.data, feed->opened.size};
+    events->version.value_size = (uint32_t)feed->opened.size;
+    return status == SR_OK;
 }
 
 int sr_feed_next(struct sr_feed *feed, size_t *work, struct sr_feed_event *ret, struct sr_err *err)
 {
     struct sr_work left = {.left = *work};
     int status = sr_events_next(&feed->events, &left, err);
+    while (status == SR_OK && feed->events.version.sealed && !open_value(feed)) {
+        status = sr_events_next(&feed->events, &left, err);
+    }
     *work = left.left;
     *ret = (struct sr_feed_event){.revision = feed->events.version.mod_revision,
                                   .key = feed->events.key,
@@ -69,7 +88,7 @@ static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr
         status = sr_response_key_value(buf, SR_RESPONSE_BYTES(EVENT_PREV_KV), events->view,
                                        events->key, &previous, true, err);
     }
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
 }
 
 int sr_feed_pack(struct sr_feed *feed, struct sr_buf *buf, bool with_previous, struct sr_err *err)

@@ -59,6 +59,9 @@ static int load(struct sr_store *store, struct sr_err *err)
         status = sr_err_set(err, SR_CORRUPT, "audit log: its table, head or policy was deleted");
     }
     if (status == SR_OK) {
+        status = sr_subject_file_load(store, txn, err);
+    }
+    if (status == SR_OK) {
         status = sr_index_buffer_load(store, txn, err);
     }
     if (status == SR_OK) {
@@ -103,6 +106,7 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
     sr_random_bytes(store->hash_key, sizeof(store->hash_key));
     store->active = sr_memtable_new(store->hash_key);
     store->keep_after = INT64_MAX;
+    store->subjects = sr_subjects_new();
 
     sr_state_init(&state, &compaction);
     sr_state_pack(initial, &state, &compaction, state.revision);
@@ -160,6 +164,7 @@ void sr_store_close(struct sr_store *store)
     sr_applying_free(store->applying);
     sr_requests_free(store->requests);
     sr_leases_free(store->leases);
+    sr_subjects_free(store->subjects);
     sr_parts_drop(store->parts);
     sr_parts_drop(store->parts_published);
     sr_parts_drop(store->parts_durable);

@@ -8,6 +8,7 @@
 #include "storage/state/audit_apply.h"
 #include "storage/state/backup_record.h"
 #include "storage/state/cluster_record.h"
+#include "storage/state/erasure_record.h"
 #include "storage/state/users_record.h"
 
 const struct sr_part_row sr_part_rows[SR_PARTS] = {
@@ -36,4 +37,9 @@ const struct sr_part_row sr_part_rows[SR_PARTS] = {
                        .snapshot_flag = 32,
                        .event = 9,
                        .check = sr_audit_part_check},
+    [SR_PART_ERASURE] = {.name = "erasure",
+                         .snapshot_flag = 128,
+                         .event = 11,
+                         .check = sr_erasure_part_check,
+                         .published = sr_erasure_part_published},
 };

@@ -22,6 +22,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "storage/mvcc/subject_value.h"
 #include "storage/state/range_sort.h"
 #include "storage/state/response.h"
 
@@ -215,6 +216,10 @@ static int take_candidate(struct sr_range *range, struct sr_view *view, struct s
                           enum sr_api_error *ret_error, struct sr_err *err)
 {
     const Etcdserverpb__RangeRequest *request = range->request;
+    int found = sr_view_check_erased(view, key, version, range->revision, err);
+    if (found != SR_OK) {
+        return found == SR_NOT_FOUND ? SR_OK : found;
+    }
     range->count++;
     if (request->count_only || !passes(request, version)) {
         return SR_OK;

@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "storage/mvcc/subject_value.h"
 
 #define RUN_ITEMS ((size_t)4096)
 
@@ -238,9 +239,9 @@ int sr_range_sorter_add(struct sr_range_sorter *sorter, struct sr_view *view, st
     }
     bool by_value = sorter->request->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
     sr_buf_clear(&sorter->value);
-    int status = by_value ? sr_view_value(view, key, version, &sorter->value, err) : SR_OK;
+    int status = by_value ? sr_view_plain_value(view, key, version, &sorter->value, err) : SR_OK;
     if (status != SR_OK) {
-        return status;
+        return status == SR_NOT_FOUND ? SR_OK : status; /* erased just now */
     }
     struct item *item = sr_alloc(sizeof(*item) + key.size + sorter->value.size);
     *item = (struct item){.number = number_of(sorter->request, version),

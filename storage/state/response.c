@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "proto/limits.h"
+#include "storage/mvcc/subject_value.h"
 
 /* Room for a length. Four groups of seven bits are enough for any answer. */
 #define LENGTH_BYTES 4
@@ -122,10 +123,26 @@ static void put_until_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key
     buf->size = (size_t)(out - buf->data);
 }
 
+static int put_opened(struct sr_buf *buf, uint8_t tag, struct sr_view *view, struct sr_bytes key,
+                      struct sr_version version, struct sr_err *err)
+{
+    struct sr_buf value = {0};
+    int status = sr_view_show_value(view, key, &version, &value, err);
+    if (status == SR_OK) {
+        version.value_size = (uint32_t)value.size;
+        sr_response_known_value(buf, tag, key, &version, (struct sr_bytes){value.data, value.size});
+    }
+    sr_buf_wipe(&value);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
                           struct sr_bytes key, const struct sr_version *version, bool with_value,
                           struct sr_err *err)
 {
+    if (with_value && version->sealed) {
+        return put_opened(buf, tag, view, key, *version, err);
+    }
     size_t begin = buf->size;
     put_until_value(buf, tag, key, version, with_value);
     if (with_value && version->value_size > 0) {

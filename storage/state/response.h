@@ -20,14 +20,15 @@ void sr_response_number(struct sr_buf *buf, uint8_t tag, int64_t value);
 size_t sr_response_begin(struct sr_buf *buf, uint8_t tag);
 void sr_response_end(struct sr_buf *buf, size_t content);
 
-/* Write an mvccpb.KeyValue as the field @tag. With @with_value, the value is read through @view. */
+/* Write an mvccpb.KeyValue as the field @tag. With @with_value, the value is read through @view. If
+ * it was erased, nothing is written. */
 int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
                           struct sr_bytes key, const struct sr_version *version, bool with_value,
                           struct sr_err *err);
 /* The same with a value that was read before. */
 void sr_response_known_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key,
                              const struct sr_version *version, struct sr_bytes value);
-/* How many bytes sr_response_key_value writes. */
+/* How many bytes sr_response_key_value writes; for a sealed value, at most. */
 size_t sr_response_key_value_size(struct sr_bytes key, const struct sr_version *version,
                                   bool with_value);
 

@@ -10,6 +10,7 @@
 #include "proto/limits.h"
 #include "storage/audit/keys.h"
 #include "storage/state/response.h"
+#include "storage/state/subject_command.h"
 
 /* A delete collects this many keys before it writes their tombstones. It must not write while its
  * scan is open, or the result would depend on what the scan sees. */
@@ -109,8 +110,10 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         value = (struct sr_bytes){kept.data, kept.size};
     }
     if (status == SR_OK) {
+        bool sealed = request->ignore_value ? old.sealed : sr_subject_note_put(change, key, value);
         add_event(change, key, value,
                   (struct sr_version){.create_revision = old.create_revision,
+                                      .sealed = sealed,
                                       .version = old.version + 1,
                                       .lease = request->ignore_lease ? old.lease : request->lease},
                   old.lease);

@@ -29,6 +29,8 @@ static inline bool sr_reply_open(const struct sr_reply *reply)
 bool sr_reply_fits(struct sr_reply *reply);
 void sr_reply_give_up(struct sr_reply *reply);
 
+struct sr_subject_patterns;
+
 struct sr_change {
     struct sr_store *store; /* NULL: only reads */
     struct sr_statehash *hash;
@@ -37,7 +39,9 @@ struct sr_change {
     int64_t base_revision;  /* before it */
     int64_t read_revision;  /* of a Range without one */
     int64_t compact_revision;
-    uint32_t events; /* puts and deletes so far */
+    uint32_t events;                            /* puts and deletes so far */
+    const struct sr_subject_patterns *patterns; /* values below them are sealed; NULL: none is */
+    bool subjects_known;                        /* all of those subjects have rows */
 };
 
 /* Apply thread: start a change that follows the state in store->apply. */

@@ -33,6 +33,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "base/err.h"
 
@@ -92,6 +93,22 @@ struct sr_target_config {
     unsigned attempts;           /* of each request; default 6, with a back-off from 200 ms to 20 s
                                   * or as long as Retry-After says (at most 60 s) */
 };
+
+/* The settings of @config for another place, @url, where nothing is locked or stored cold. A
+ * directory takes only those that it knows. */
+static inline struct sr_target_config sr_target_config_beside(struct sr_target_config config,
+                                                              const char *url)
+{
+    if (strncmp(url, "file:", strlen("file:")) == 0) {
+        config = (struct sr_target_config){.region = config.region,
+                                           .regions_allowed = config.regions_allowed,
+                                           .regions_allowed_count = config.regions_allowed_count};
+    }
+    config.url = url;
+    config.lock = SR_TARGET_LOCK_NONE;
+    config.storage_class = NULL;
+    return config;
+}
 
 /* ---- Targets ---- */
 

@@ -52,6 +52,7 @@ struct load_options {
     unsigned connections;
     uint64_t keys; /* or leases */
     uint64_t first_key;
+    bool subjects;
     bool scatter;      /* the order of the keys has nothing to do with their numbers */
     unsigned per_call; /* watchers, renewals on their way, or puts of a fill */
     const char *token; /* NULL: none */

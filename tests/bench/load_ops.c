@@ -82,7 +82,8 @@ static void put_key(struct sr_buf *out, unsigned field, uint64_t key)
 {
     char name[KEY_BYTES + 8];
     uint64_t number = ops.options->first_key + key;
-    snprintf(name, sizeof(name), "/bench/key-%013llu",
+    snprintf(name, sizeof(name),
+             ops.options->subjects ? "/bench/%013llu/key" : "/bench/key-%013llu",
              (unsigned long long)(ops.options->scatter ? scattered(number) : number));
     put_bytes(out, field, name, KEY_BYTES);
 }

@@ -34,6 +34,7 @@ static void print_help(void)
         "  --per-call N                 watchers of a client, or its renewals on their way;\n"
         "                               fill: puts in one transaction\n"
         "  --scatter                    name keys by a fixed permutation of their numbers\n"
+        "  --subjects                   put each key below a subject of its own\n"
         "  --first-key N                where the key space begins\n"
         "  --clients N                  calls open at a time\n"
         "  --connections N              default: the smaller of clients and 16\n"
@@ -50,13 +51,25 @@ static void print_help(void)
 
 void load_parse(int argc, char **argv, struct load_options *options)
 {
-    static const struct option names[] = {
-        {"endpoints", 1, NULL, 'e'},   {"cacert", 1, NULL, 'a'},   {"cert", 1, NULL, 'c'},
-        {"key", 1, NULL, 'k'},         {"op", 1, NULL, 'o'},       {"clients", 1, NULL, 'n'},
-        {"connections", 1, NULL, 'm'}, {"keys", 1, NULL, 'K'},     {"value-bytes", 1, NULL, 'v'},
-        {"seconds", 1, NULL, 's'},     {"seed", 1, NULL, 'S'},     {"survive", 0, NULL, 'u'},
-        {"rate", 1, NULL, 'r'},        {"per-call", 1, NULL, 'p'}, {"first-key", 1, NULL, 'f'},
-        {"scatter", 0, NULL, 'x'},     {"help", 0, NULL, 'h'},     {NULL, 0, NULL, 0}};
+    static const struct option names[] = {{"endpoints", 1, NULL, 'e'},
+                                          {"cacert", 1, NULL, 'a'},
+                                          {"cert", 1, NULL, 'c'},
+                                          {"key", 1, NULL, 'k'},
+                                          {"op", 1, NULL, 'o'},
+                                          {"clients", 1, NULL, 'n'},
+                                          {"connections", 1, NULL, 'm'},
+                                          {"keys", 1, NULL, 'K'},
+                                          {"value-bytes", 1, NULL, 'v'},
+                                          {"seconds", 1, NULL, 's'},
+                                          {"seed", 1, NULL, 'S'},
+                                          {"survive", 0, NULL, 'u'},
+                                          {"rate", 1, NULL, 'r'},
+                                          {"per-call", 1, NULL, 'p'},
+                                          {"first-key", 1, NULL, 'f'},
+                                          {"scatter", 0, NULL, 'x'},
+                                          {"subjects", 0, NULL, 'j'},
+                                          {"help", 0, NULL, 'h'},
+                                          {NULL, 0, NULL, 0}};
     options->token = getenv("STRONGROOM_TOKEN");
     int option = 0;
     while ((option = getopt_long(argc, argv, "", names, NULL)) != -1) {
@@ -105,6 +118,9 @@ void load_parse(int argc, char **argv, struct load_options *options)
             break;
         case 'u':
             options->survive = true;
+            break;
+        case 'j':
+            options->subjects = true;
             break;
         case 'x':
             options->scatter = true;

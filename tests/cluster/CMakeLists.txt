@@ -8,3 +8,6 @@ add_executable(library_remote library_remote.c)
 target_link_libraries(library_remote PRIVATE strongroom_static sr_base PkgConfig::jansson)
 add_executable(library_load library_load.c library_caller.c)
 target_link_libraries(library_load PRIVATE strongroom_static sr_base)
+# Shows what somebody with a disk and its master key can read.
+add_executable(dump_datadir dump_datadir.c)
+target_link_libraries(dump_datadir PRIVATE sr_datadir)

@@ -123,6 +123,7 @@ class Node:
         self.image = None  # these two: sections of the configuration
         self.offsite = None
         self.audit = None
+        self.subjects = None  # erasure.subjects
         self.places = None  # peer.places
         self.administrators = None  # cluster.administrators
         cluster.pki.node(name, self.address)
@@ -150,6 +151,7 @@ class Node:
                      **({"places": self.places} if self.places else {})},
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
             "storage": {"disk_reserve_bytes": 1 << 20, **self.cluster.storage},
+            **({"erasure": {"subjects": self.subjects}} if self.subjects else {}),
             **({"image": self.image} if self.image else {}),
             **({"offsite": self.offsite} if self.offsite else {}),
             **({"audit": self.audit} if self.audit else {}),

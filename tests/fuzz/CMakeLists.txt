@@ -68,7 +68,7 @@ target_link_libraries(fuzz_s3 PRIVATE sr_target)
 target_link_options(fuzz_s3 PRIVATE -fsanitize=fuzzer)
 
 add_executable(fuzz_manifest fuzz_manifest.c)
-target_link_libraries(fuzz_manifest PRIVATE sr_archive)
+target_link_libraries(fuzz_manifest PRIVATE sr_restore)
 target_link_options(fuzz_manifest PRIVATE -fsanitize=fuzzer)
 
 add_executable(fuzz_client fuzz_client.c)

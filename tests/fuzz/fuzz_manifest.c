@@ -4,13 +4,14 @@
  *
  *   0  a file of a manifest        1  a payload, signed well: what opens could have been signed
  *   2  a payload of a proof        3  a line with a recovery key        4  a wrapped key
- *   5  the name of an object
+ *   5  the name of an object       6  the subjects' keys: an object, its signed end, a table
  */
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/keys/curves.h"
 #include "storage/keys/signed.h"
 
@@ -95,7 +96,31 @@ static void read_name(struct sr_bytes text)
                        again);
         sr_check(strcmp(name, again) == 0);
     }
+    struct sr_subject_keys_name keys;
+    sr_check(!sr_subject_keys_parse(name, &keys) || strcmp(name, keys.text) == 0);
     sr_free(name);
+}
+
+static void read_subject_keys(struct sr_bytes bytes)
+{
+    struct sr_subjects *table = sr_subjects_new();
+    struct sr_buf file = {0};
+    uint8_t key[SR_SIGNING_BYTES];
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    struct sr_err err;
+    sr_check(sr_ed25519_public(seed, key, &err) == SR_OK);
+    sr_fingerprint(key, fingerprint);
+    sr_buf_append(&file, bytes.data, bytes.size);
+    (void)sr_subject_keys_open("", fingerprint, NULL, &file, &err);
+    size_t sealed = file.size;
+    sr_check(sr_signed_pack("strongroom subject keys 1", seed, bytes, &file, &err) == SR_OK);
+    sr_buf_append_u32(&file, (uint32_t)(file.size - sealed));
+    (void)sr_subject_keys_open("", fingerprint, NULL, &file, &err);
+    if (sr_subjects_unpack(table, INT32_MAX, bytes, &err) == SR_OK) {
+        sr_check(sr_subjects_pack(table, sr_subjects_point(table), 0, &file, &err) == SR_OK);
+    }
+    sr_subjects_free(table);
+    sr_buf_close(&file);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -104,7 +129,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     struct sr_bytes rest = {data + 1, size - 1};
-    switch (data[0] % 6) {
+    switch (data[0] % 7) {
     case 0:
         read_file(rest);
         break;
@@ -119,6 +144,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 4:
         unwrap(rest);
+        break;
+    case 6:
+        read_subject_keys(rest);
         break;
     default:
         read_name(rest);

@@ -40,8 +40,9 @@ static void headers_keep_their_extremes(void **state)
     static const struct sr_version versions[] = {
         {.create_revision = 2, .mod_revision = 2, .version = 1},
         {.mod_revision = INT64_MAX, .tombstone = true},
-        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX, false},
-        {1, 129, 64, INT64_MIN, 128, 16384, false},
+        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 2, false, false},
+        {1, 129, 64, INT64_MIN, 128, 16384, false, false},
+        {2, 2, 1, 0, 0, 34, false, true},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * An erasure is one command. node/cluster/eraser.c and node/backup/subject_keys.c do the rest.
+ */
+#include "node/api/erasure.h"
+
+#include <string.h>
+
+#include "base/secret.h"
+#include "storage/keys/seal.h"
+
+/* A write runs again only if yet another erasure has overtaken it. */
+#define SEALS_MAX 64
+
+bool service_seal_values(struct sr_service *service, struct service_pending *pending,
+                         Strongroom__Command *command)
+{
+    static const struct sr_config none;
+    const struct sr_config *config = service->context->config;
+    config = config != NULL ? config : &none;
+    struct sr_call *call = pending->call;
+    enum sr_api_error error = sr_subject_command_seal(
+        service->sealer, command, config->erasure.subjects, config->erasure.subjects_count);
+    pending->change.tries = service->tries;
+    if (error == SR_API_SUBJECTS_UNKNOWN &&
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+        service_pending_drop(service, pending);
+        service_change_refuse(service, call, error); /* this node may be behind */
+    } else if (error != SR_API_NONE) {
+        service_pending_fail(service, pending, error);
+    }
+    return error == SR_API_NONE;
+}
+
+void service_seal_again(struct sr_service *service, struct service_pending *pending)
+{
+    struct sr_call *call = pending->call;
+    unsigned tries = pending->change.tries + 1;
+    service_pending_drop(service, pending);
+    if (tries < SEALS_MAX) {
+        service_call_again(service, call, tries);
+    } else {
+        sr_call_fail_api(call, SR_API_SUBJECT_KEY_CHANGED);
+    }
+}
+
+void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__EraseRequest *request = (const Strongroom__V1__EraseRequest *)message;
+    Strongroom__ErasureRecord *record = sr_store_erasure(service->context->store);
+    bool is_on = record->epoch > 0; /* then all members know the command */
+    sr_erasure_free(record);
+    if (!is_on || request->subject.len > SR_KEY_BYTES_MAX) {
+        service_change_refuse(service, call, SR_API_NOT_A_SUBJECT);
+        return;
+    }
+    if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+        sr_call_fail_api(call, SR_API_ERASURE_REASON);
+        return;
+    }
+    uint8_t random[SR_KEY_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    Strongroom__ErasureErase erase = STRONGROOM__ERASURE_ERASE__INIT;
+    erase.subject = request->subject;
+    erase.reason = request->reason;
+    erase.random = (ProtobufCBinaryData){sizeof(random), random};
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE;
+    change.erase = &erase;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
+    command.erasure = &change;
+    (void)service_propose(service, call, &command, SERVICE_WRITE);
+    sr_secret_wipe(random, sizeof(random));
+}
+
+void service_erasure_status(struct sr_service *service, struct sr_call *call,
+                            ProtobufCMessage *message)
+{
+    (void)message;
+    struct sr_store *store = service->context->store;
+    Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
+    Strongroom__V1__KeyHolder list[SR_KEY_HOLDERS_MAX];
+    Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
+    struct sr_key_holders holders;
+    uint64_t bytes = 0;
+    response.record = sr_store_erasure(store);
+    sr_subjects_measure(sr_store_subjects(store), &response.subjects, &bytes);
+    sr_erasure_holders(store, response.record, &holders);
+    for (size_t i = 0; i < holders.count; i++) {
+        strongroom__v1__key_holder__init(&list[i]);
+        list[i].name = holders.list[i].name;
+        list[i].is_target = holders.list[i].member == 0;
+        list[i].destroyed = holders.list[i].destroyed;
+        if (list[i].is_target) {
+            list[i].problem = sr_erasure_target(response.record, list[i].name)->problem;
+        }
+        pointers[i] = &list[i];
+    }
+    response.holders = pointers;
+    response.n_holders = response.record->epoch > 0 ? holders.count : 0;
+    service_reply(service, call, sr_store_revision(store), &response.base);
+    sr_erasure_free(response.record);
+}

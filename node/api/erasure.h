@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * strongroom.v1.Erasure, and the values of subjects in writes. On a client loop.
+ */
+#ifndef SR_NODE_API_ERASURE_H
+#define SR_NODE_API_ERASURE_H
+
+#include "node/api/internal.h"
+#include "proto/erasure.pb-c.h"
+#include "storage/state/subject_command.h"
+
+void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+void service_erasure_status(struct sr_service *service, struct sr_call *call,
+                            ProtobufCMessage *message);
+
+/* Seal the values of @command, which @pending is about to propose. False: the slot is free, and the
+ * call has been answered or will run again. */
+bool service_seal_values(struct sr_service *service, struct service_pending *pending,
+                         Strongroom__Command *command);
+/* Apply has refused the write of @pending, since a key has changed on its way: run the call again.
+ */
+void service_seal_again(struct sr_service *service, struct service_pending *pending);
+
+#endif

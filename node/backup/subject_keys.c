@@ -1,0 +1,316 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One round compares the target with one point of this node's state. Objects of other clusters are
+ * never removed: a cluster that was restored as a test must not take the keys of the real one.
+ */
+#include "node/backup/subject_keys.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/log.h"
+#include "base/secret.h"
+#include "node/backup/job_internal.h"
+#include "storage/state/backups.h"
+
+/* A round that erasures or another member have overtaken begins again. */
+#define ROUNDS_MAX 8
+/* Unfinished uploads that are older than this belong to nobody any more. */
+#define CLEAN_AGE_MS UINT64_C(86400000)
+
+struct round {
+    struct sr_key_keeper *keeper;
+    struct sr_target *place;
+    bool thorough;
+    bool is_overtaken;
+    Strongroom__ErasureRecord *record;
+    struct sr_key_holders holders; /* before the target was listed */
+    struct sr_archive_secret *secret;
+    Strongroom__OffsiteRecord *catalogue;
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    struct sr_subject_keys_name wanted;
+    struct sr_subject_keys_list list;
+};
+
+static int overtaken(struct round *round, struct sr_err *err)
+{
+    round->is_overtaken = true;
+    return sr_err_set(err, SR_AGAIN, "they change faster than this member follows");
+}
+
+/* Name the object that this node would write. The epoch key goes into the name, too: after all
+ * disks were set back, an epoch can come again with another key. */
+static int begin_round(struct round *round, struct sr_err *err)
+{
+    const struct sr_backup_context *context = round->keeper->context;
+    struct sr_subject nobody = {.epoch = round->wanted.point.epoch};
+    uint8_t key[SR_KEY_BYTES];
+    sr_erasure_holders(context->store, round->record, &round->holders);
+    int status = sr_store_archive_secret(context->store, &round->secret, err);
+    status = status == SR_OK ? sr_store_backups(context->store, &round->catalogue, err) : status;
+    if (status == SR_OK &&
+        sr_subjects_find(sr_store_subjects(context->store), &nobody, key) != SR_SUBJECT_NEW) {
+        status = overtaken(round, err);
+    }
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_fingerprint(round->secret->public_key, round->fingerprint);
+    round->wanted.lineage = round->record->lineage;
+    round->wanted.cluster_id = context->cluster_id;
+    round->wanted.sealing =
+        sr_get_u64(key) ^ sr_get_u64(round->secret->kek_id) ^ sr_get_u64(context->keys);
+    sr_secret_wipe(key, sizeof(key));
+    sr_subject_keys_name(&round->wanted);
+    status = round->keeper->probed ? SR_OK : sr_target_probe(round->place, false, err);
+    round->keeper->probed = status == SR_OK;
+    return status;
+}
+
+/* ---- The newest ---- */
+
+static int read_back(struct round *round, const struct sr_subject_keys_name *name,
+                     struct sr_err *err)
+{
+    struct sr_archive_keyring ring = {.secret = round->secret};
+    struct sr_target_object object;
+    struct sr_buf keys = {0};
+    int status =
+        sr_subject_keys_get(round->place, name->text, round->fingerprint,
+                            name->sealing == round->wanted.sealing ? &ring : NULL, &keys, err);
+    sr_buf_wipe(&keys);
+    status = status == SR_OK ? sr_target_head(round->place, name->text, &object, err) : status;
+    if (status == SR_OK) {
+        round->keeper->there = *name;
+        round->keeper->is_locked = object.retain_until_ms != 0;
+    }
+    return status == SR_NOT_FOUND ? overtaken(round, err) : status;
+}
+
+/* Set keeper->there to the newest whole object that is not of a past epoch, or to zeros. */
+static int find_newest(struct round *round, struct sr_err *err)
+{
+    struct sr_key_keeper *keeper = round->keeper;
+    int status = sr_subject_keys_list(round->place, round->wanted.lineage, &round->list, err);
+    for (size_t i = round->list.count; status == SR_OK && i > 0; i--) {
+        const struct sr_subject_keys_name *name = &round->list.names[i - 1];
+        if (name->cluster_id != round->wanted.cluster_id ||
+            name->point.epoch < round->wanted.point.epoch) {
+            continue;
+        }
+        /* Nothing is removed on the strength of an earlier reading. */
+        bool is_known = !round->thorough && (round->list.count == 1 || keeper->is_locked) &&
+                        strcmp(name->text, keeper->there.text) == 0;
+        int read = is_known ? SR_OK : read_back(round, name, err);
+        if (read != SR_CORRUPT && read != SR_LIMIT) {
+            return read;
+        }
+    }
+    keeper->there = (struct sr_subject_keys_name){0};
+    return status;
+}
+
+static bool will_do(const struct round *round)
+{
+    const struct sr_subject_keys_name *there = &round->keeper->there;
+    return there->point.epoch == round->wanted.point.epoch &&
+           there->sealing == round->wanted.sealing &&
+           (!round->thorough || round->keeper->is_locked ||
+            there->point.rows >= round->wanted.point.rows);
+}
+
+static int put_wanted(struct round *round, struct sr_err *err)
+{
+    const struct sr_backup_context *context = round->keeper->context;
+    const struct sr_archive_keyring ring = {.secret = round->secret,
+                                            .recovery = context->recovery,
+                                            .recovery_count = context->recovery_count};
+    const struct sr_target_put_options options = {.replace = true}; /* the same keys, if any */
+    struct sr_buf file = {0};
+    int status =
+        sr_subject_keys_pack(&round->wanted, round->record, sr_store_subjects(context->store),
+                             &ring, round->catalogue, &file, err);
+    status = status == SR_REFUSED ? overtaken(round, err) : status;
+    if (status == SR_OK) {
+        status = sr_target_put_bytes(round->place, round->wanted.text, file.data, file.size,
+                                     &options, err);
+    }
+    sr_buf_wipe(&file);
+    round->keeper->there = (struct sr_subject_keys_name){0};
+    status = status == SR_OK ? find_newest(round, err) : status;
+    if (status == SR_OK && strcmp(round->keeper->there.text, round->wanted.text) < 0) {
+        return sr_err_set(err, SR_CORRUPT, "%s does not read back", round->wanted.text);
+    }
+    return status;
+}
+
+/* ---- The others ---- */
+
+/* Remove the objects of round->list that are older than keeper->there. What stays is a @problem. */
+static void remove_older(struct round *round, struct sr_target *target, struct sr_err *problem)
+{
+    bool goes_on = true;
+    for (size_t i = 0; i < round->list.count; i++) {
+        const struct sr_subject_keys_name *name = &round->list.names[i];
+        struct sr_err err = {0};
+        if (name->cluster_id != round->wanted.cluster_id) {
+            (void)sr_err_set(problem, SR_EXISTS,
+                             "the related cluster %016" PRIx64 " has keys there, too: %s/%s",
+                             name->cluster_id, sr_target_title(target), name->text);
+        } else if (goes_on && strcmp(name->text, round->keeper->there.text) < 0) {
+            int status = sr_target_remove(target, name->text, &err);
+            goes_on = status == SR_OK || status == SR_NOT_FOUND;
+            if (!goes_on) {
+                (void)sr_err_set(problem, status, "old keys stay: %s", err.text);
+            }
+        }
+    }
+}
+
+static void sweep(struct round *round, struct sr_err *problem)
+{
+    struct sr_key_keeper *keeper = round->keeper;
+    remove_older(round, round->place, problem);
+    if (round->thorough) {
+        (void)sr_target_clean(round->place, "subjects/", CLEAN_AGE_MS, NULL, NULL);
+    }
+    /* They may have lain beside the backups before. */
+    if (keeper->apart != NULL && sr_subject_keys_list(keeper->target, round->wanted.lineage,
+                                                      &round->list, problem) == SR_OK) {
+        remove_older(round, keeper->target, problem);
+    }
+}
+
+/* Tell the cluster what is new. @problem with a status: older keys may still be there. */
+static void report(const struct round *round, struct sr_err problem)
+{
+    const struct sr_key_keeper *keeper = round->keeper;
+    const struct sr_backup_context *context = keeper->context;
+    Strongroom__ErasureRecord *now = sr_store_erasure(context->store);
+    const Strongroom__ErasureTarget *known = sr_erasure_target(now, keeper->config->name);
+    Strongroom__ErasureTarget target = *known;
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    if (problem.status == SR_OK && round->record->erasures >= known->destroyed) {
+        target.destroyed = round->record->erasures;
+        target.settled = round->holders.on_members;
+    }
+    if (keeper->is_locked && (problem.status == SR_OK || problem.status == SR_REFUSED)) {
+        (void)sr_err_set(
+            &problem, SR_REFUSED,
+            "%s locks the subjects' keys by its default retention, so that they cannot be "
+            "destroyed: remove that rule, or name another place in subject_keys_url",
+            sr_target_title(round->place));
+    }
+    for (char *at = problem.text; *at != 0; at++) {
+        *at = (char)(*at < ' ' || *at > '~' ? '?' : *at); /* it may quote the server */
+    }
+    target.name = keeper->config->name;
+    target.problem = problem.text;
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET;
+    change.target = &target;
+    bool is_other = strcmp(target.problem, known->problem) != 0;
+    if (is_other && problem.status != SR_OK) {
+        sr_log(SR_LOG_WARN, "erasure", "keys cannot be destroyed at a target",
+               "target=%s reason=\"%s\"", target.name, problem.text);
+    }
+    if (is_other || target.destroyed > known->destroyed || target.settled > known->settled) {
+        (void)context->env.erasure(context->env.arg, &change); /* or the next round does */
+    }
+    sr_erasure_free(now);
+}
+
+/* ---- Rounds ---- */
+
+static int run_round(struct round *round, struct sr_err *err)
+{
+    struct sr_key_keeper *keeper = round->keeper;
+    struct sr_err problem = {0};
+    int status = begin_round(round, err);
+    status = status == SR_OK ? find_newest(round, err) : status;
+    if (status == SR_OK && !will_do(round) && strcmp(keeper->there.text, round->wanted.text) < 0) {
+        status = put_wanted(round, err);
+    }
+    if (status == SR_OK) {
+        sweep(round, &problem);
+        status = will_do(round) ? SR_OK : overtaken(round, err);
+    }
+    if (!round->is_overtaken && status != SR_CLOSED) {
+        report(round, status == SR_OK ? problem : *err);
+    }
+    return status;
+}
+
+int sr_key_keeper_ensure(struct sr_key_keeper *keeper, bool thorough, struct sr_err *err)
+{
+    struct sr_store *store = keeper->context->store;
+    for (int tries = 1;; tries++) {
+        struct round round = {.keeper = keeper,
+                              .place = keeper->apart != NULL ? keeper->apart : keeper->target,
+                              .thorough = thorough};
+        sr_subjects_lend(sr_store_subjects(store));
+        round.record = sr_store_erasure_at(store, &round.wanted.point, &round.wanted.index);
+        int status = round.wanted.point.epoch == 0 ? SR_OK : run_round(&round, err);
+        sr_subjects_take_back(sr_store_subjects(store));
+        keeper->serves_index = status == SR_OK ? round.wanted.index : 0;
+        sr_free(round.list.names);
+        strongroom__offsite_record__free_unpacked(round.catalogue, NULL);
+        sr_archive_secret_free(round.secret);
+        sr_erasure_free(round.record);
+        if (!round.is_overtaken || tries == ROUNDS_MAX) {
+            return status == SR_OK ? SR_OK : sr_err_prefix(err, "the subjects' keys");
+        }
+        job_pause();
+    }
+}
+
+bool sr_key_keeper_is_behind(const struct sr_key_keeper *keeper, uint64_t index)
+{
+    return index > keeper->serves_index;
+}
+
+/* Whether the cluster waits for this target. @ret_alone: it has no other member. @ret_has_failed:
+ * the last round had a problem. */
+static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool *ret_has_failed)
+{
+    struct sr_store *store = keeper->context->store;
+    Strongroom__ErasureRecord *record = sr_store_erasure(store);
+    const Strongroom__ErasureTarget *target = sr_erasure_target(record, keeper->config->name);
+    struct sr_key_holders holders = {0};
+    *ret_has_failed = target->problem[0] != 0;
+    if (target->settled < record->erasures || *ret_has_failed) {
+        sr_erasure_holders(store, record, &holders);
+    }
+    bool is_holder = false;
+    for (size_t i = 0; i < holders.count; i++) {
+        is_holder |=
+            holders.list[i].member == 0 && strcmp(holders.list[i].name, keeper->config->name) == 0;
+    }
+    *ret_alone = holders.list[1].member == 0;
+    bool is = is_holder && (target->destroyed < record->erasures ||
+                            target->settled < holders.on_members || *ret_has_failed);
+    sr_erasure_free(record);
+    return is;
+}
+
+void sr_key_keeper_step(struct sr_key_keeper *keeper)
+{
+    const struct sr_backup_env *env = &keeper->context->env;
+    uint64_t patience_ns = keeper->context->config->claim_timeout_ms * UINT64_C(1000000) / 2;
+    struct sr_err err = {0};
+    bool is_alone = false;
+    bool has_failed = false;
+    if (!is_awaited(keeper, &is_alone, &has_failed) || env->rank(env->arg) == SR_RANK_NONE) {
+        keeper->due_ns = 0;
+        return;
+    }
+    if (keeper->due_ns == 0) {
+        keeper->due_ns = env->monotonic_ns(env->arg) + patience_ns;
+    }
+    if ((!has_failed && (is_alone || env->rank(env->arg) == SR_RANK_LEADER)) ||
+        env->monotonic_ns(env->arg) >= keeper->due_ns) {
+        (void)sr_key_keeper_ensure(keeper, false, &err); /* it has told the cluster */
+        keeper->due_ns = 0;
+    }
+}

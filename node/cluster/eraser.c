@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A member has destroyed a key when nothing that it has leads to it: not its table, in memory or on
+ * disk, not another state in its directory, and not its log, which once had the first epoch key.
+ */
+#include "node/cluster/eraser.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/secret.h"
+#include "proto/level.h"
+#include "storage/keys/seal.h"
+#include "storage/state/cluster.h"
+#include "storage/state/erasure.h"
+
+#define CHANGE_TIMEOUT_MS 5000
+/* Between two warnings. */
+#define QUIET_ROUNDS 60
+
+static enum sr_api_error propose(const struct sr_controller_loop_options *node,
+                                 const Strongroom__ErasureChange *change)
+{
+    return sr_proposer_erasure(node->proposer, change, node->config->name, CHANGE_TIMEOUT_MS);
+}
+
+static void configure(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
+                      const Strongroom__ErasureRecord *record)
+{
+    const struct sr_config *config = node->config;
+    Strongroom__ErasureConfigure wanted = STRONGROOM__ERASURE_CONFIGURE__INIT;
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    char *patterns[SR_SUBJECT_PATTERNS_MAX];
+    uint8_t random[SR_KEY_BYTES];
+    eraser->rest -= eraser->rest > 0;
+    for (unsigned i = 0; eraser->rest == 0 && i < config->erasure.subjects_count; i++) {
+        if (!sr_erasure_has_pattern(record, config->erasure.subjects[i])) {
+            patterns[wanted.n_patterns++] = config->erasure.subjects[i];
+        }
+    }
+    if (wanted.n_patterns == 0 && !sr_erasure_is_inherited(node->store, record)) {
+        return;
+    }
+    sr_random_bytes(random, sizeof(random));
+    sr_random_bytes(&wanted.lineage, sizeof(wanted.lineage));
+    wanted.patterns = patterns;
+    wanted.random = (ProtobufCBinaryData){sizeof(random), random};
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE;
+    change.configure = &wanted;
+    enum sr_api_error error = propose(node, &change);
+    sr_secret_wipe(random, sizeof(random));
+    if (error == SR_API_SUBJECT_PATTERN) {
+        eraser->rest = QUIET_ROUNDS;
+        sr_log(SR_LOG_ERROR, "erasure", "this node refuses writes below its new patterns",
+               "reason=\"%s\"", sr_api_error_text(error));
+    }
+}
+
+static bool has_file(const struct sr_controller_loop_options *node, const char *name)
+{
+    char path[PATH_MAX + 32];
+    (void)snprintf(path, sizeof(path), "%s/%s", node->config->data_dir, name);
+    return access(path, F_OK) == 0;
+}
+
+/* What may still lead to an erased key. NULL: nothing. */
+static const char *what_is_left(const struct sr_eraser *eraser,
+                                const struct sr_controller_loop_options *node, uint64_t key_index)
+{
+    static const char *const states[] = {"incoming/state/data.mdb", "replaced",
+                                         "drill/state/data.mdb"};
+    bool are_destroyed =
+        sr_subjects_are_destroyed(sr_store_subjects(node->store), eraser->key_epoch);
+    /* A copy of the state for new data keys holds the log until it has applied the erasure. */
+    uint64_t index = has_file(node, "reseal") ? eraser->index : key_index;
+    if (index > 0 && !sr_consensus_forget(node->consensus, index)) {
+        return "log";
+    }
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        if (has_file(node, states[i])) {
+            return states[i];
+        }
+    }
+    return are_destroyed ? NULL : "state, or an upload";
+}
+
+static void confirm(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
+                    const Strongroom__ErasureRecord *record)
+{
+    Strongroom__ErasureMember member = *sr_erasure_member(record, node->self);
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    if (member.destroyed >= record->erasures) {
+        return;
+    }
+    if (member.destroyed >= eraser->erasures) {
+        eraser->erasures = record->erasures;
+        eraser->key_epoch = record->key_epoch;
+        eraser->index = sr_store_applied_index(node->store);
+        eraser->rounds = 0;
+        sr_consensus_flush(node->consensus, eraser->index);
+    }
+    const char *left = what_is_left(eraser, node, record->key_index);
+    if (left == NULL) {
+        member.id = node->self;
+        member.destroyed = eraser->erasures;
+        change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER;
+        change.member = &member;
+        (void)propose(node, &change); /* or the next round does */
+    } else if (++eraser->rounds % QUIET_ROUNDS == 0) {
+        sr_log(SR_LOG_WARN, "erasure", "an erased key is not destroyed yet",
+               "erasure=%" PRIu64 " in=\"%s\"", eraser->erasures, left);
+    }
+}
+
+/* One command for each, so that the audit log has the completion under the name of its subject. */
+static void complete(const struct sr_controller_loop_options *node,
+                     const Strongroom__ErasureRecord *record)
+{
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    Strongroom__ErasureEntry unlisted = STRONGROOM__ERASURE_ENTRY__INIT;
+    struct sr_key_holders holders;
+    sr_erasure_holders(node->store, record, &holders);
+    unlisted.number = holders.everywhere;
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE;
+    for (uint64_t i = 0, done = record->completed; done < holders.everywhere; i++) {
+        bool is_listed = i < record->n_pending && record->pending[i]->number <= holders.everywhere;
+        change.complete = is_listed ? record->pending[i] : &unlisted;
+        if (propose(node, &change) != SR_API_NONE) {
+            return;
+        }
+        done = change.complete->number;
+        sr_log(SR_LOG_INFO, "erasure", "complete", "erasure=%" PRIu64, done);
+    }
+}
+
+void sr_eraser_tick(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
+                    unsigned level)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    if (info.leader == 0) {
+        return;
+    }
+    Strongroom__ErasureRecord *record = sr_store_erasure(node->store);
+    if (record->epoch > 0 || level >= SR_FEATURE_LEVEL_AUDIT) {
+        configure(eraser, node, record);
+    }
+    if (!sr_erasure_is_inherited(node->store, record)) {
+        confirm(eraser, node, record);
+        if (info.is_leader && record->completed < record->erasures) {
+            complete(node, record);
+        }
+    }
+    sr_erasure_free(record);
+}

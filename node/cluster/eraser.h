@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A member's part in erasure (decision 0062). It gives the cluster the patterns of its
+ * configuration, says when it has destroyed the keys of erasures, and, if it leads, declares them
+ * complete. On the controller's thread.
+ */
+#ifndef SR_NODE_CLUSTER_ERASER_H
+#define SR_NODE_CLUSTER_ERASER_H
+
+#include "node/cluster/controller_loop.h"
+
+/* All zeros at first. */
+struct sr_eraser {
+    /* What this member waits for. Later erasures do not move it, or it might never get there. */
+    uint64_t erasures;
+    uint32_t key_epoch;
+    uint64_t index;
+    unsigned rounds; /* that it has waited */
+    unsigned rest;   /* rounds before patterns that were refused are proposed again */
+};
+
+/* One round. @level: the cluster's feature level. Blocks while it proposes. */
+void sr_eraser_tick(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
+                    unsigned level);
+
+#endif

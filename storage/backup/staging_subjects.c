@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The last step of a restore, after the state was compared with what the archives have:
+ *
+ *   take the subjects' keys ──► open every sealed version ──► begin a new epoch
+ *                                  ├─ its subject is newer than the keys: give it a row
+ *                                  ├─ erased: delete the record, if it is live
+ *                                  └─ no key opens it: refuse
+ */
+#include <inttypes.h>
+
+#include "base/secret.h"
+#include "storage/backup/staging_impl.h"
+#include "storage/keys/seal.h"
+#include "storage/mvcc/events.h"
+#include "storage/state/erasure_record.h"
+
+/* How many events one view may look at. */
+#define SLICE_EVENTS 20000
+
+struct sweep {
+    struct sr_staged *staged;
+    struct sr_store *store;
+    struct sr_subject_patterns patterns;
+    struct sr_buf plain;
+    struct sr_buf doomed; /* names, each behind its size u16 */
+
+    int64_t revision; /* the next version is at or after (revision, sub) */
+    uint32_t sub;
+};
+
+/* The record that comes with the keys replaces that of the archive, which may be older. If the keys
+ * are lost, the patterns go on with a random one. */
+static int take_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err *err)
+{
+    struct sr_store *store = sweep->store;
+    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
+    struct sr_bytes record = sr_read_bytes(&reader, sr_read_u32(&reader));
+    uint8_t random[SR_KEY_BYTES];
+    int status = record.size == 0
+                     ? SR_OK
+                     : sr_part_import(store, SR_PART_ERASURE, record, (struct sr_bytes){0}, err);
+    if (status != SR_OK || store->parts[SR_PART_ERASURE] == NULL) {
+        return status;
+    }
+    sr_subject_patterns_take(&sweep->patterns, store->parts[SR_PART_ERASURE]);
+    sr_random_bytes(random, sizeof(random));
+    status = sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
+                                record.size > 0 ? sr_read_bytes(&reader, sr_reader_left(&reader))
+                                                : (struct sr_bytes){random, sizeof(random)},
+                                err);
+    sr_secret_wipe(random, sizeof(random));
+    return status;
+}
+
+/* As sr_subject_open. A value that is not sealed is older than any erasure of its subject. */
+static int judge(struct sweep *sweep, const struct sr_events *event)
+{
+    struct sr_subject_cipher *cipher = sr_view_cipher(event->view);
+    struct sr_subjects *table = sweep->store->subjects;
+    if (!event->version.sealed) {
+        struct sr_bytes prefix = {
+            event->key.data, sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
+        if (prefix.size == 0 || event->version.tombstone) {
+            return SR_OK;
+        }
+        struct sr_subject subject = sr_subject_named(cipher, prefix);
+        return sr_subjects_find(table, &subject, NULL) == SR_SUBJECT_ERASED ? SR_NOT_FOUND : SR_OK;
+    }
+    struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
+    sr_buf_reserve(&sweep->plain, event->value.size);
+    int status = sr_subject_open(cipher, event->key, event->value, sweep->plain.data, NULL);
+    return status == SR_OK && !sr_subjects_add(table, &subject) ? SR_KEY : status;
+}
+
+static int look_at(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
+{
+    struct sr_version live;
+    int verdict = judge(sweep, event);
+    if (verdict == SR_OK) {
+        return SR_OK;
+    }
+
+    int status = sr_view_get(event->view, event->key, INT64_MAX, &live, err);
+    if (status == SR_OK && live.mod_revision == event->version.mod_revision) {
+        sr_buf_append_u16(&sweep->doomed, (uint16_t)event->key.size);
+        sr_buf_append(&sweep->doomed, event->key.data, event->key.size);
+        sweep->staged->keyless += verdict == SR_KEY;
+        sweep->staged->erased += verdict != SR_KEY;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* SR_AGAIN: there is more. */
+static int read_slice(struct sweep *sweep, struct sr_err *err)
+{
+    const atomic_bool *stopping = sweep->staged->options.stopping;
+    struct sr_work work = {.left = SLICE_EVENTS};
+    struct sr_view *view = NULL;
+    struct sr_events events;
+    int status = stopping != NULL && atomic_load(stopping)
+                     ? sr_err_set(err, SR_CLOSED, "it was stopped")
+                     : sr_view_open(sweep->store, &view, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_events_open(&events, view, sweep->revision, sweep->sub, NULL);
+    while (status == SR_OK) {
+        status = sr_events_next(&events, &work, err);
+        status = status == SR_OK ? look_at(sweep, &events, err) : status;
+    }
+    sweep->revision = events.revision;
+    sweep->sub = events.sub;
+    sr_events_close(&events);
+    sr_view_close(view);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Write what has changed, though the applied index has not. */
+static int save(struct sr_store *store, struct sr_err *err)
+{
+    store->apply.subjects = sr_subjects_point(store->subjects);
+    sr_store_publish(store, store->apply.applied_index);
+    store->frozen_index = 0;
+    (void)sr_store_freeze(store, true);
+    return sr_store_flush(store, err);
+}
+
+static int delete_doomed(struct sweep *sweep, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(sweep->doomed.data, sweep->doomed.size);
+    struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    struct sr_reply unwanted = {0};
+    int status = SR_OK;
+    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+        request.key.len = sr_read_u16(&reader);
+        request.key.data = sweep->doomed.data + reader.offset;
+        (void)sr_read_bytes(&reader, request.key.len);
+        status = sr_change_delete_range(&change, &request, &unwanted, err);
+    }
+    sr_buf_clear(&sweep->doomed);
+    status = status == SR_OK ? sr_change_end(&change, err) : status;
+    return status == SR_OK ? save(sweep->store, err) : status;
+}
+
+static int sweep_versions(struct sweep *sweep, struct sr_err *err)
+{
+    int status = SR_OK;
+    for (bool more = true; status == SR_OK && more;) {
+        status = read_slice(sweep, err);
+        more = status == SR_AGAIN;
+        status = more ? SR_OK : status;
+        if (status == SR_OK && (!more || sweep->doomed.size > SR_SNAPSHOT_CHUNK_FILL)) {
+            status = delete_doomed(sweep, err);
+        }
+    }
+    if (status == SR_OK && sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the subjects' keys do not open %" PRIu64
+                          " records, which nobody has erased",
+                          sweep->staged->keyless);
+    }
+    return status;
+}
+
+/* The old cluster's epoch key must tell nothing about the subjects that come now. */
+static int begin_epoch(struct sweep *sweep, struct sr_err *err)
+{
+    Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
+    Strongroom__ErasureChange wanted = {.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE,
+                                        .configure = &configure};
+    struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
+    struct sr_reply unwanted = {0};
+    enum sr_api_error error = SR_API_NONE;
+    uint8_t random[SR_KEY_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    configure.random = (ProtobufCBinaryData){sizeof(random), random};
+    int status = sr_erasure_apply(&change, &wanted, 0, &unwanted, &error, err);
+    sr_secret_wipe(random, sizeof(random));
+    if (status == SR_OK && error != SR_API_NONE) {
+        status = sr_err_set(err, SR_CORRUPT, "%s", sr_api_error_text(error));
+    }
+    return status == SR_OK ? save(sweep->store, err) : status;
+}
+
+int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err)
+{
+    struct sr_store *store = staged->writer->store;
+    struct sweep sweep = {.staged = staged, .store = store};
+    int status = take_keys(&sweep, staged->options.subject_keys, err);
+    if (status != SR_OK || (store->parts[SR_PART_ERASURE] == NULL && !staged->has_sealed)) {
+        return status;
+    }
+    status = sr_pin_begin(store, &staged->pin, err);
+    staged->pinned = status == SR_OK;
+    if (status == SR_OK) {
+        status = sweep_versions(&sweep, err);
+    }
+    if (status == SR_OK && store->parts[SR_PART_ERASURE] != NULL) {
+        status = begin_epoch(&sweep, err);
+    }
+    sr_buf_wipe(&sweep.plain);
+    sr_buf_wipe(&sweep.doomed);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_pin_end(store, &staged->pin);
+    staged->pinned = false;
+    return sr_snapshot_writer_reopen(staged->writer, err); /* reads the keys back */
+}

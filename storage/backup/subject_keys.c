@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The name and the bytes of the object with the subjects' keys. It has a random key of its own,
+ * which is wrapped as that of an archive, and bound to its name.
+ */
+#include "storage/backup/subject_keys.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/secret.h"
+#include "proto/message.h"
+#include "storage/backup/signers.h"
+#include "storage/keys/curves.h"
+#include "storage/keys/seal.h"
+#include "storage/keys/signed.h"
+
+#define LABEL  "strongroom subject keys 1"
+#define FOLDER "subjects"
+
+void sr_subject_keys_name(struct sr_subject_keys_name *name)
+{
+    (void)snprintf(name->text, sizeof(name->text),
+                   FOLDER "/%016" PRIx64 "/%016" PRIx64 "-%08" PRIx32 "-%016" PRIx64 "-%08" PRIx32
+                          "-%016" PRIx64 ".srk",
+                   name->lineage, name->cluster_id, name->point.epoch, name->index,
+                   name->point.rows, name->sealing);
+}
+
+/* The number behind the next character. */
+static uint64_t take_number(const char **at)
+{
+    char *end = NULL;
+    uint64_t number = strtoull(*at + (**at != 0), &end, 16);
+    *at = end;
+    return number;
+}
+
+bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
+{
+    const char *at = text + strnlen(text, strlen(FOLDER));
+    ret->lineage = take_number(&at);
+    ret->cluster_id = take_number(&at);
+    ret->point.epoch = (uint32_t)take_number(&at);
+    ret->index = take_number(&at);
+    ret->point.rows = (uint32_t)take_number(&at);
+    ret->sealing = take_number(&at);
+    sr_subject_keys_name(ret);
+    return strcmp(ret->text, text) == 0;
+}
+
+/* ---- Packing ---- */
+
+/* Of the record, a restore needs the patterns and the counts. Who was erased stays here. */
+static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureRecord record,
+                      struct sr_subjects *table, struct sr_buf *out, struct sr_err *err)
+{
+    record.n_pending = record.n_members = record.n_targets = 0;
+    record.completed = record.erasures;
+    size_t size = strongroom__erasure_record__get_packed_size(&record);
+    sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
+                            SR_ARCHIVE_WRAPPED_BYTES_MAX);
+    sr_buf_append_u32(out, (uint32_t)size);
+    (void)strongroom__erasure_record__pack(&record, sr_buf_extend(out, size));
+    int status = SR_OK;
+    for (uint32_t first = 0; status == SR_OK && first <= point.rows;
+         first += SR_SUBJECT_PIECE_ROWS) {
+        status = sr_subjects_pack(table, point, first, out, err);
+    }
+    return status;
+}
+
+static int seal_plain(const char *name, const struct sr_archive_keyring *ring, struct sr_buf *file,
+                      struct sr_buf *ret_wrapped, struct sr_err *err)
+{
+    struct sr_archive_keys keys = sr_archive_keys_of(ring);
+    uint8_t key[SR_KEY_BYTES];
+    size_t size = file->size;
+    sr_random_bytes(key, sizeof(key));
+    struct sr_sealer *sealer = sr_sealer_new(key);
+    int status = keys.wrap(keys.arg, key, sr_bytes_of(name), ret_wrapped, err);
+    sr_secret_wipe(key, sizeof(key));
+    (void)sr_buf_extend(file, SR_SEAL_TAG_BYTES);
+    if (status == SR_OK) {
+        status = sr_seal(sealer, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size, file->data,
+                         err);
+    }
+    sr_sealer_free(sealer);
+    return status;
+}
+
+static int sign(struct sr_subject_keys_name name, const struct sr_buf *wrapped,
+                const struct sr_archive_secret *secret, const Strongroom__OffsiteRecord *catalogue,
+                struct sr_buf *file, struct sr_err *err)
+{
+    struct sr_manifest_draft signers = {.manifest = STRONGROOM__MANIFEST__INIT};
+    Strongroom__SubjectKeys said = STRONGROOM__SUBJECT_KEYS__INIT;
+    uint8_t digest[SR_SHA256_BYTES];
+    struct sr_buf payload = {0};
+    size_t sealed_size = file->size;
+    int status = sr_sha256((struct sr_bytes){file->data, file->size}, digest, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    signers.manifest.kind = SR_ARCHIVE_FULL;
+    sr_signers_tell(&signers, catalogue, secret->public_key);
+    said.object = name.text;
+    said.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
+    said.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
+    said.former_keys = signers.manifest.former_keys;
+    said.n_former_keys = signers.manifest.n_former_keys;
+    (void)strongroom__subject_keys__pack(
+        &said, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&said)));
+    status = sr_signed_pack(LABEL, secret->signing_seed,
+                            (struct sr_bytes){payload.data, payload.size}, file, err);
+    sr_buf_append_u32(file, (uint32_t)(file->size - sealed_size));
+    sr_buf_close(&payload);
+    return status;
+}
+
+int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
+                         const Strongroom__ErasureRecord *record, struct sr_subjects *table,
+                         const struct sr_archive_keyring *ring,
+                         const Strongroom__OffsiteRecord *catalogue, struct sr_buf *ret_file,
+                         struct sr_err *err)
+{
+    struct sr_buf wrapped = {0};
+    int status = pack_plain(name->point, *record, table, ret_file, err);
+    if (status == SR_OK) {
+        status = seal_plain(name->text, ring, ret_file, &wrapped, err);
+    }
+    if (status == SR_OK) {
+        status = sign(*name, &wrapped, ring->secret, catalogue, ret_file, err);
+    }
+    sr_buf_close(&wrapped);
+    return status;
+}
+
+/* ---- Opening ---- */
+
+static bool is_trusted(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_SIGNING_BYTES],
+                       const char *fingerprint)
+{
+    Strongroom__Manifest line = {.former_keys = said->former_keys,
+                                 .n_former_keys = said->n_former_keys};
+    struct sr_manifest signers = {.said = &line};
+    const uint8_t *known = NULL;
+    memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
+    for (size_t i = 0; i < said->n_former_keys; i++) {
+        const Strongroom__FormerKey *former = said->former_keys[i];
+        if (i == SR_BACKUP_FORMER_MAX || former->public_key.len != SR_SIGNING_BYTES ||
+            former->signature.len != SR_SIGNATURE_BYTES) {
+            return false;
+        }
+        known = sr_fingerprint_matches(fingerprint, former->public_key.data)
+                    ? former->public_key.data
+                    : known;
+    }
+    return sr_fingerprint_matches(fingerprint, signer) ||
+           (known != NULL && sr_signers_have(&signers, known));
+}
+
+static int check_said(const Strongroom__SubjectKeys *said, const char *name,
+                      const struct sr_buf *sealed, struct sr_err *err)
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    if (strcmp(said->object, name) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "swapped: it was signed under another name");
+    }
+    int status = sr_sha256((struct sr_bytes){sealed->data, sealed->size}, digest, err);
+    if (status == SR_OK && (said->sha256.len != sizeof(digest) ||
+                            memcmp(digest, said->sha256.data, sizeof(digest)) != 0)) {
+        return sr_err_set(err, SR_CORRUPT, "edited: its bytes are not those that were signed");
+    }
+    return status;
+}
+
+static int unseal(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_SIGNING_BYTES],
+                  const struct sr_archive_keyring *ring, struct sr_buf *file, struct sr_err *err)
+{
+    struct sr_archive_keys keys = sr_archive_keys_of(ring);
+    uint8_t key[SR_KEY_BYTES];
+    if (ring->secret != NULL && memcmp(ring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
+        return sr_err_set(err, SR_AGAIN, "the archive secret has changed meanwhile");
+    }
+    int status = keys.unwrap(keys.arg, (struct sr_bytes){said->wrapped.data, said->wrapped.len},
+                             sr_bytes_of(said->object), key, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_sealer *sealer = sr_sealer_new(key);
+    sr_secret_wipe(key, sizeof(key));
+    file->size -= SR_SEAL_TAG_BYTES;
+    status = sr_unseal(sealer, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,
+                       file->data, err);
+    sr_sealer_free(sealer);
+    return status;
+}
+
+int sr_subject_keys_open(const char *name, const char *fingerprint,
+                         const struct sr_archive_keyring *ring, struct sr_buf *file,
+                         struct sr_err *err)
+{
+    size_t size = file->size < 4 ? 0 : sr_get_u32(file->data + file->size - 4);
+    if (size > SR_SIGNED_BYTES_MAX || file->size < SR_SEAL_TAG_BYTES + size + 4) {
+        return sr_err_set(err, SR_CORRUPT, "truncated: it has no signed end");
+    }
+    file->size -= size + 4;
+    uint8_t signer[SR_SIGNING_BYTES];
+    uint8_t *payload = NULL;
+    int status = sr_signed_open(LABEL, (struct sr_bytes){file->data + file->size, size}, &payload,
+                                &size, signer, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_SIGNED_BYTES_MAX);
+    const Strongroom__SubjectKeys *said = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
+        &strongroom__subject_keys__descriptor, &arena, payload, size, NULL);
+    status =
+        said != NULL && is_trusted(said, signer, fingerprint)
+            ? check_said(said, name, file, err)
+            : sr_err_set(err, SR_CORRUPT, "foreign: another key has signed it, or a newer version");
+    if (status == SR_OK && ring != NULL) {
+        status = unseal(said, signer, ring, file, err);
+    }
+    sr_arena_close(&arena);
+    sr_free(payload);
+    return status;
+}

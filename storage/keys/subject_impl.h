@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What the table of subjects shares with its ciphers.
+ */
+#ifndef SR_STORAGE_KEYS_SUBJECT_IMPL_H
+#define SR_STORAGE_KEYS_SUBJECT_IMPL_H
+
+#include <openssl/evp.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "base/list.h"
+#include "proto/limits.h"
+#include "storage/keys/subject_cipher.h"
+
+struct sr_subject_row {
+    struct sr_subject subject;
+    uint8_t key[SR_KEY_BYTES];
+    uint32_t erased; /* the first epoch without it; 0: it is not */
+    bool follows;    /* an erased row of the same subject */
+};
+
+struct sr_subjects {
+    /* Guards all that follows. A cipher holds it for reading while it works with a key. */
+    pthread_rwlock_t lock;
+    struct sr_subjects_point point;
+    uint32_t living;
+    struct sr_subject_row *blocks[SR_SUBJECTS_MAX / SR_SUBJECT_PIECE_ROWS];
+    uint32_t *slots; /* hash table: 1 + the number of a subject's newest row; 0: free */
+    unsigned slot_bits;
+    uint64_t multiplier;                 /* random, so that nobody can choose ids that collide */
+    uint8_t (*epoch_keys)[SR_KEY_BYTES]; /* from oldest_epoch to point.epoch */
+    size_t epoch_capacity;
+    uint32_t oldest_epoch;
+    struct sr_buf doomed; /* u32 numbers of erased rows that still have their keys */
+    struct sr_list ciphers;
+    atomic_uint lent;
+};
+
+struct sr_subject_cipher {
+    struct sr_list all; /* in table->ciphers */
+    struct sr_subjects *table;
+    EVP_MD_CTX *digest;
+    EVP_CIPHER_CTX *gcm; /* keeps the last key that it was given */
+    uint8_t nonce[12];   /* counts from a random start */
+};
+
+/* With the lock: as sr_subjects_find. */
+enum sr_subject_state sr_subjects_look(const struct sr_subjects *table,
+                                       const struct sr_subject *subject, uint8_t *ret_key);
+/* With the lock: the epoch of the key that seals new values of the subject @id. */
+uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id);
+/* With the lock for writing: overwrite the key that @cipher has used last. */
+void sr_subject_cipher_forget(struct sr_subject_cipher *cipher);
+
+#endif

@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Rows lie in blocks that never move, so that no copy of a key is left behind. A hash table with
+ * linear probing finds them, and is at most half full.
+ */
+#include "storage/keys/subject_table.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/keys/seal.h"
+#include "storage/keys/subject_impl.h"
+
+#define BLOCK_BYTES (SR_SUBJECT_PIECE_ROWS * sizeof(struct sr_subject_row))
+
+struct sr_subjects *sr_subjects_new(void)
+{
+    struct sr_subjects *table = sr_zalloc(sizeof(*table));
+    pthread_rwlockattr_t attributes;
+    pthread_rwlockattr_init(&attributes);
+    pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    sr_check(pthread_rwlock_init(&table->lock, &attributes) == 0);
+    pthread_rwlockattr_destroy(&attributes);
+    sr_list_init(&table->ciphers);
+    sr_random_bytes(&table->multiplier, sizeof(table->multiplier));
+    table->multiplier |= 1;
+    table->slot_bits = 4;
+    table->slots = sr_calloc((size_t)1 << table->slot_bits, sizeof(*table->slots));
+    return table;
+}
+
+void sr_subjects_free(struct sr_subjects *table)
+{
+    if (table == NULL) {
+        return;
+    }
+    sr_check(sr_list_is_empty(&table->ciphers));
+    for (size_t i = 0; i < SR_SUBJECTS_MAX / SR_SUBJECT_PIECE_ROWS; i++) {
+        sr_secret_free(table->blocks[i], BLOCK_BYTES);
+    }
+    sr_secret_free(table->epoch_keys, table->epoch_capacity * SR_KEY_BYTES);
+    sr_buf_close(&table->doomed);
+    sr_free(table->slots);
+    pthread_rwlock_destroy(&table->lock);
+    sr_free(table);
+}
+
+/* ---- Finding ---- */
+
+static struct sr_subject_row *row_at(const struct sr_subjects *table, uint32_t number)
+{
+    return &table->blocks[number / SR_SUBJECT_PIECE_ROWS][number % SR_SUBJECT_PIECE_ROWS];
+}
+
+/* The slot of @id, or the free one where it belongs. */
+static uint32_t *slot_of(const struct sr_subjects *table, const uint8_t *id)
+{
+    size_t at = sr_get_u64(id) * table->multiplier >> (64 - table->slot_bits);
+    while (table->slots[at] != 0 &&
+           memcmp(row_at(table, table->slots[at] - 1)->subject.id, id, SR_SUBJECT_ID_BYTES) != 0) {
+        at = (at + 1) & (((size_t)1 << table->slot_bits) - 1);
+    }
+    return &table->slots[at];
+}
+
+static struct sr_subject_row *row_of(const struct sr_subjects *table, const uint8_t *id)
+{
+    uint32_t slot = *slot_of(table, id);
+    return slot == 0 ? NULL : row_at(table, slot - 1);
+}
+
+static uint8_t *epoch_key(const struct sr_subjects *table, uint32_t epoch)
+{
+    return table->epoch_keys[epoch - table->oldest_epoch];
+}
+
+uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id)
+{
+    const struct sr_subject_row *row = row_of(table, id);
+    return row != NULL && row->erased == 0 ? row->subject.epoch : table->point.epoch;
+}
+
+enum sr_subject_state sr_subjects_look(const struct sr_subjects *table,
+                                       const struct sr_subject *subject, uint8_t *ret_key)
+{
+    const struct sr_subject_row *row = row_of(table, subject->id);
+    if (row != NULL &&
+        (subject->epoch < row->erased || (row->follows && subject->epoch < row->subject.epoch))) {
+        return SR_SUBJECT_ERASED;
+    }
+    bool lives = row != NULL && row->erased == 0;
+    if (subject->epoch == 0 ||
+        subject->epoch != (lives ? row->subject.epoch : table->point.epoch)) {
+        return SR_SUBJECT_MISSING;
+    }
+    if (ret_key != NULL && lives) {
+        memcpy(ret_key, row->key, SR_KEY_BYTES);
+    } else if (ret_key != NULL) {
+        sr_subject_derive(epoch_key(table, subject->epoch), SR_DERIVE_SUBJECT,
+                          (struct sr_bytes){subject->id, SR_SUBJECT_ID_BYTES}, ret_key);
+    }
+    return lives ? SR_SUBJECT_KNOWN : SR_SUBJECT_NEW;
+}
+
+enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
+                                       uint8_t *ret_key)
+{
+    pthread_rwlock_rdlock(&table->lock);
+    enum sr_subject_state state = sr_subjects_look(table, subject, ret_key);
+    pthread_rwlock_unlock(&table->lock);
+    return state;
+}
+
+/* ---- Changing ---- */
+
+struct sr_subjects_point sr_subjects_point(const struct sr_subjects *table)
+{
+    return table->point;
+}
+
+/* Double the hash table. Readers use the old one meanwhile. */
+static void grow(struct sr_subjects *table)
+{
+    struct sr_subjects larger = {.slot_bits = table->slot_bits + 1,
+                                 .multiplier = table->multiplier};
+    memcpy(larger.blocks, table->blocks, sizeof(larger.blocks));
+    larger.slots = sr_calloc((size_t)1 << larger.slot_bits, sizeof(*larger.slots));
+    for (uint32_t i = 0; i < table->point.rows; i++) {
+        *slot_of(&larger, row_at(table, i)->subject.id) = i + 1;
+    }
+    uint32_t *old = table->slots;
+    pthread_rwlock_wrlock(&table->lock);
+    table->slots = larger.slots;
+    table->slot_bits = larger.slot_bits;
+    pthread_rwlock_unlock(&table->lock);
+    sr_free(old);
+}
+
+/* Move @row into the table, and wipe it. False: the table is full. */
+static bool append(struct sr_subjects *table, struct sr_subject_row *row)
+{
+    uint32_t number = table->point.rows;
+    if (number < SR_SUBJECTS_MAX) {
+        if (number >> (table->slot_bits - 1) != 0) {
+            grow(table);
+        }
+        if (number % SR_SUBJECT_PIECE_ROWS == 0) {
+            table->blocks[number / SR_SUBJECT_PIECE_ROWS] = sr_secret_alloc(BLOCK_BYTES);
+        }
+        uint32_t *slot = slot_of(table, row->subject.id);
+        row->follows = *slot != 0;
+        *row_at(table, number) = *row;
+        pthread_rwlock_wrlock(&table->lock);
+        *slot = ++table->point.rows;
+        table->living += row->erased == 0;
+        pthread_rwlock_unlock(&table->lock);
+    }
+    sr_secret_wipe(row, sizeof(*row));
+    return number < SR_SUBJECTS_MAX;
+}
+
+bool sr_subjects_add(struct sr_subjects *table, const struct sr_subject *subject)
+{
+    struct sr_subject_row row = {.subject = *subject};
+    bool fits = sr_subjects_find(table, subject, row.key) != SR_SUBJECT_NEW || append(table, &row);
+    sr_secret_wipe(&row, sizeof(row));
+    return fits;
+}
+
+/* With the lock: make @epoch the current one, and return the place for its key. */
+static uint8_t *enter_epoch(struct sr_subjects *table, uint32_t epoch)
+{
+    size_t capacity = table->epoch_capacity;
+    if (table->point.epoch == 0) {
+        table->oldest_epoch = epoch;
+    }
+    if (epoch - table->oldest_epoch == capacity) {
+        table->epoch_capacity = capacity == 0 ? 128 : 2 * capacity;
+        void *keys = sr_secret_alloc(table->epoch_capacity * SR_KEY_BYTES);
+        if (capacity > 0) {
+            memcpy(keys, table->epoch_keys, capacity * SR_KEY_BYTES);
+        }
+        sr_secret_free(table->epoch_keys, capacity * SR_KEY_BYTES);
+        table->epoch_keys = keys;
+    }
+    table->point.epoch = epoch;
+    return epoch_key(table, epoch);
+}
+
+/* With the lock. */
+static void advance(struct sr_subjects *table, const uint8_t random[SR_KEY_BYTES])
+{
+    static const uint8_t none[SR_KEY_BYTES];
+    uint32_t last = table->point.epoch;
+    sr_check(last < UINT32_MAX);
+    uint8_t *next = enter_epoch(table, last + 1);
+    sr_subject_derive(last == 0 ? none : epoch_key(table, last), SR_DERIVE_EPOCH,
+                      (struct sr_bytes){random, SR_KEY_BYTES}, next);
+}
+
+void sr_subjects_advance(struct sr_subjects *table, const uint8_t random[SR_KEY_BYTES])
+{
+    pthread_rwlock_wrlock(&table->lock);
+    advance(table, random);
+    pthread_rwlock_unlock(&table->lock);
+}
+
+bool sr_subjects_erase(struct sr_subjects *table, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                       const uint8_t random[SR_KEY_BYTES])
+{
+    struct sr_subject_row *row = row_of(table, id);
+    bool had_key = row != NULL && row->erased == 0;
+    if (row == NULL) {
+        /* A restore deletes its records from before the pattern, if it finds this row. */
+        struct sr_subject subject = {.epoch = table->point.epoch};
+        memcpy(subject.id, id, SR_SUBJECT_ID_BYTES);
+        (void)sr_subjects_add(table, &subject);
+        row = row_of(table, id);
+    }
+    pthread_rwlock_wrlock(&table->lock);
+    advance(table, random);
+    if (row != NULL && row->erased == 0) {
+        row->erased = table->point.epoch;
+        table->living--;
+        sr_buf_append_u32(&table->doomed, *slot_of(table, id) - 1);
+    }
+    pthread_rwlock_unlock(&table->lock);
+    return had_key;
+}
+
+void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch)
+{
+    pthread_rwlock_wrlock(&table->lock);
+    sr_check(epoch >= table->oldest_epoch && epoch <= table->point.epoch);
+    size_t kept = (size_t)(table->point.epoch - epoch) + 1;
+    memmove(table->epoch_keys, epoch_key(table, epoch), kept * SR_KEY_BYTES);
+    sr_secret_wipe(table->epoch_keys + kept, (table->epoch_capacity - kept) * SR_KEY_BYTES);
+    table->oldest_epoch = epoch;
+    while (table->doomed.size > 0) {
+        struct sr_subject_row *row = row_at(table, sr_get_u32(table->doomed.data));
+        if (row->erased > epoch) {
+            break;
+        }
+        sr_secret_wipe(row->key, SR_KEY_BYTES);
+        sr_buf_consume(&table->doomed, 4);
+    }
+    for (struct sr_list *at = table->ciphers.next; at != &table->ciphers; at = at->next) {
+        sr_subject_cipher_forget((struct sr_subject_cipher *)at);
+    }
+    pthread_rwlock_unlock(&table->lock);
+}
+
+/* ---- Pieces ---- */
+
+static void pack_row(const struct sr_subject_row *row, uint32_t epoch, struct sr_buf *out)
+{
+    static const uint8_t none[SR_KEY_BYTES];
+    uint32_t erased = row->erased <= epoch ? row->erased : 0;
+    sr_buf_append(out, row->subject.id, SR_SUBJECT_ID_BYTES);
+    sr_buf_append(out, erased == 0 ? row->key : none, SR_KEY_BYTES);
+    sr_buf_append_u32(out, row->subject.epoch);
+    sr_buf_append_u32(out, erased);
+}
+
+int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, uint32_t first,
+                     struct sr_buf *out, struct sr_err *err)
+{
+    uint32_t end =
+        point.rows - first > SR_SUBJECT_PIECE_ROWS ? first + SR_SUBJECT_PIECE_ROWS : point.rows;
+    /* A buffer that grows leaves copies behind. */
+    sr_buf_reserve(out,
+                   SR_KEY_BYTES + (size_t)(end - first) * SR_SUBJECT_ROW_BYTES + SR_SEAL_TAG_BYTES);
+    pthread_rwlock_rdlock(&table->lock);
+    sr_check(first <= point.rows && point.rows <= table->point.rows &&
+             point.epoch <= table->point.epoch);
+    bool has_keys = point.epoch >= table->oldest_epoch;
+    if (has_keys && first == 0) {
+        sr_buf_append(out, epoch_key(table, point.epoch), SR_KEY_BYTES);
+    }
+    for (uint32_t i = first; has_keys && i < end; i++) {
+        pack_row(row_at(table, i), point.epoch, out);
+    }
+    pthread_rwlock_unlock(&table->lock);
+    return has_keys ? SR_OK
+                    : sr_err_set(err, SR_REFUSED, "a subject was erased meanwhile: begin anew");
+}
+
+static bool unpack_row(struct sr_subjects *table, struct sr_reader *reader)
+{
+    struct sr_subject_row row = {0};
+    sr_read_copy(reader, row.subject.id, SR_SUBJECT_ID_BYTES);
+    sr_read_copy(reader, row.key, SR_KEY_BYTES);
+    row.subject.epoch = sr_read_u32(reader);
+    row.erased = sr_read_u32(reader);
+    const struct sr_subject_row *before = row_of(table, row.subject.id);
+    bool fits = !reader->failed && row.subject.epoch > 0 &&
+                row.subject.epoch <= table->point.epoch && row.erased <= table->point.epoch &&
+                (row.erased == 0 || row.erased > row.subject.epoch) &&
+                (before == NULL || (before->erased != 0 && before->erased <= row.subject.epoch)) &&
+                append(table, &row);
+    sr_secret_wipe(&row, sizeof(row));
+    return fits;
+}
+
+int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_bytes piece,
+                       struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(piece.data, piece.size);
+    bool fits = epoch > 0 && (table->point.epoch == 0 || table->point.epoch == epoch);
+    if (fits && table->point.rows == 0) {
+        pthread_rwlock_wrlock(&table->lock);
+        sr_read_copy(&reader, enter_epoch(table, epoch), SR_KEY_BYTES);
+        pthread_rwlock_unlock(&table->lock);
+        fits = !reader.failed;
+    }
+    while (fits && sr_reader_left(&reader) > 0) {
+        fits = unpack_row(table, &reader);
+    }
+    return fits ? SR_OK : sr_err_set(err, SR_CORRUPT, "impossible keys of subjects");
+}
+
+/* ---- How far it is ---- */
+
+void sr_subjects_lend(struct sr_subjects *table)
+{
+    atomic_fetch_add(&table->lent, 1);
+}
+
+void sr_subjects_take_back(struct sr_subjects *table)
+{
+    atomic_fetch_sub(&table->lent, 1);
+}
+
+bool sr_subjects_are_destroyed(struct sr_subjects *table, uint32_t epoch)
+{
+    pthread_rwlock_rdlock(&table->lock);
+    bool are = table->oldest_epoch >= epoch && atomic_load(&table->lent) == 0;
+    pthread_rwlock_unlock(&table->lock);
+    return are;
+}
+
+void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint64_t *ret_bytes)
+{
+    pthread_rwlock_rdlock(&table->lock);
+    *ret_subjects = table->living;
+    *ret_bytes =
+        (table->point.rows + SR_SUBJECT_PIECE_ROWS - 1) / SR_SUBJECT_PIECE_ROWS * BLOCK_BYTES +
+        (sizeof(*table->slots) << table->slot_bits);
+    pthread_rwlock_unlock(&table->lock);
+}

@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Opens sealed values through a view.
+ */
+#include "storage/mvcc/subject_value.h"
+
+#include <string.h>
+
+#include "storage/mvcc/store_internal.h"
+
+struct sr_subjects *sr_store_subjects(const struct sr_store *store)
+{
+    return store->subjects;
+}
+
+struct sr_subject_cipher *sr_view_cipher(struct sr_view *view)
+{
+    if (view->cipher == NULL) {
+        view->cipher = sr_subject_cipher_new(view->store->subjects);
+    }
+    return view->cipher;
+}
+
+int sr_view_unseal(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
+                   struct sr_err *err)
+{
+    int status = sr_subject_open(sr_view_cipher(view), key,
+                                 (struct sr_bytes){value->data, value->size}, value->data, err);
+    value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
+    if (status != SR_KEY) {
+        return status;
+    }
+    sr_count(&view->store->metrics.unopened_values, 1);
+    return view == view->store->writer ? SR_NOT_FOUND : status;
+}
+
+int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                        struct sr_buf *value, struct sr_err *err)
+{
+    int status = sr_view_value(view, key, version, value, err);
+    return status == SR_OK && version->sealed ? sr_view_unseal(view, key, value, err) : status;
+}
+
+int sr_view_show_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                       struct sr_buf *value, struct sr_err *err)
+{
+    struct sr_buf *shown = view->shown;
+    if (shown == NULL) {
+        return sr_view_plain_value(view, key, version, value, err);
+    }
+    int status = sr_view_value(view, key, version, value, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_subject subject =
+        sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value->data, value->size});
+    status = sr_view_unseal(view, key, value, err);
+    if (status == SR_OK && (shown->size == 0 || memcmp(shown->data + shown->size - sizeof(subject),
+                                                       &subject, sizeof(subject)) != 0)) {
+        sr_buf_append(shown, &subject, sizeof(subject));
+    }
+    return status;
+}
+
+int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
+                         const struct sr_version *version, int64_t revision, struct sr_err *err)
+{
+    if (!version->sealed || revision >= view->state.revision) {
+        return SR_OK; /* an erasure deletes what is live */
+    }
+    struct sr_buf value = {0};
+    int status = sr_view_value(view, key, version, &value, err);
+    if (status == SR_OK) {
+        struct sr_subject subject =
+            sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value.data, value.size});
+        status = sr_subjects_find(view->store->subjects, &subject, NULL) == SR_SUBJECT_ERASED
+                     ? SR_NOT_FOUND
+                     : SR_OK;
+    }
+    sr_buf_close(&value);
+    return status;
+}

@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Commands that change the record of erasures. Each works on a draft, and touches the keys only
+ * when nothing can refuse it any more. Patterns are only ever added, so that no node's
+ * configuration can switch the protection off.
+ */
+#include <string.h>
+
+#include "base/alloc.h"
+#include "proto/level.h"
+#include "proto/subject.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/erasure_record.h"
+#include "storage/state/range.h"
+#include "storage/state/response.h"
+
+enum { RESPONSE_ERASURE = 2 };
+
+/* The next record. It borrows from the last one and from the command. */
+struct draft {
+    struct sr_store *store;
+    Strongroom__ErasureRecord record;
+    struct sr_key_holders holders;
+    Strongroom__SubjectPattern *patterns[SR_SUBJECT_PATTERNS_MAX];
+    Strongroom__SubjectPattern added[SR_SUBJECT_PATTERNS_MAX];
+    Strongroom__ErasureEntry *pending[SR_ERASURES_LISTED_MAX];
+    Strongroom__ErasureEntry entry;
+    Strongroom__ErasureMember *members[SR_KEY_HOLDERS_MAX];
+    Strongroom__ErasureMember member_copies[SR_KEY_HOLDERS_MAX];
+    Strongroom__ErasureTarget *targets[SR_KEY_HOLDERS_MAX];
+    Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
+    uint64_t former[SR_FORMER_CLUSTERS_MAX];
+};
+
+/* Give the draft a line for each holder that there is now. */
+static void list_holders(struct draft *draft, const Strongroom__ErasureRecord *old)
+{
+    Strongroom__ErasureRecord *record = &draft->record;
+    struct sr_part **parts = draft->store->parts;
+    sr_erasure_holders_of(parts[SR_PART_CLUSTER], parts[SR_PART_BACKUPS], old, &draft->holders);
+    record->members = draft->members;
+    record->targets = draft->targets;
+    record->n_members = record->n_targets = 0;
+    for (size_t i = 0; i < draft->holders.count; i++) {
+        struct sr_key_holder *holder = &draft->holders.list[i];
+        if (holder->member != 0) {
+            draft->member_copies[i] = *sr_erasure_member(old, holder->member);
+            draft->member_copies[i].id = holder->member;
+            draft->members[record->n_members++] = &draft->member_copies[i];
+        } else {
+            draft->target_copies[i] = *sr_erasure_target(old, holder->name);
+            draft->target_copies[i].name = holder->name;
+            draft->targets[record->n_targets++] = &draft->target_copies[i];
+        }
+    }
+}
+
+static struct draft *draft_of(struct sr_store *store, const Strongroom__ErasureRecord *old)
+{
+    struct draft *draft = sr_zalloc(sizeof(*draft));
+    draft->store = store;
+    draft->record = *old;
+    for (size_t i = 0; i < old->n_patterns; i++) {
+        draft->patterns[i] = old->patterns[i];
+    }
+    for (size_t i = 0; i < old->n_pending; i++) {
+        draft->pending[i] = old->pending[i];
+    }
+    for (size_t i = 0; i < old->n_former_clusters; i++) {
+        draft->former[i] = old->former_clusters[i];
+    }
+    draft->record.patterns = draft->patterns;
+    draft->record.pending = draft->pending;
+    draft->record.former_clusters = draft->former;
+    list_holders(draft, old);
+    return draft;
+}
+
+static bool may_advance(const struct draft *draft, ProtobufCBinaryData random)
+{
+    return random.len == SR_KEY_BYTES && draft->record.key_epoch < UINT32_MAX &&
+           draft->record.key_epoch == draft->store->apply.subjects.epoch;
+}
+
+/* ---- Patterns ---- */
+
+static bool add_pattern(struct draft *draft, char *text)
+{
+    Strongroom__ErasureRecord *record = &draft->record;
+    if (!sr_subject_pattern_is_valid(text) || record->n_patterns == SR_SUBJECT_PATTERNS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < record->n_patterns; i++) {
+        if (sr_subject_patterns_overlap(record->patterns[i]->text, text)) {
+            return false;
+        }
+    }
+    Strongroom__SubjectPattern *pattern = &draft->added[record->n_patterns];
+    strongroom__subject_pattern__init(pattern);
+    pattern->text = text;
+    pattern->key_epoch = record->key_epoch + 1;
+    pattern->revision = draft->store->apply.revision;
+    draft->patterns[record->n_patterns++] = pattern;
+    return true;
+}
+
+/* The record comes from the cluster that this one was made from. */
+static void adopt(struct draft *draft)
+{
+    Strongroom__ErasureRecord *record = &draft->record;
+    record->n_former_clusters += record->n_former_clusters < SR_FORMER_CLUSTERS_MAX;
+    draft->former[record->n_former_clusters - 1] = record->cluster_id;
+    record->key_index = 0;
+    record->n_members = record->n_targets = 0;
+}
+
+static enum sr_api_error configure(struct draft *draft, const Strongroom__ErasureConfigure *wanted)
+{
+    Strongroom__ErasureRecord *record = &draft->record;
+    struct sr_store *store = draft->store;
+    size_t before = record->n_patterns;
+    if (!may_advance(draft, wanted->random) || before + wanted->n_patterns == 0) {
+        return SR_API_ERASURE_INVALID;
+    }
+    for (size_t i = 0; i < wanted->n_patterns; i++) {
+        if (!sr_erasure_has_pattern(record, wanted->patterns[i]) &&
+            !add_pattern(draft, wanted->patterns[i])) {
+            return SR_API_SUBJECT_PATTERN;
+        }
+    }
+    if (record->epoch == 0) {
+        record->lineage = wanted->lineage;
+        record->key_index = store->apply.applied_index + 1;
+    } else if (sr_erasure_is_inherited(store, record)) {
+        adopt(draft);
+    } else if (record->n_patterns == before) {
+        return SR_API_NONE; /* another member was quicker */
+    }
+    record->cluster_id = store->options.cluster_id;
+    record->key_epoch++;
+    sr_subjects_advance(store->subjects, wanted->random.data);
+    return SR_API_NONE;
+}
+
+/* ---- Erasing ---- */
+
+static enum sr_api_error check_erase(const struct draft *draft, const struct sr_change *change,
+                                     const Strongroom__ErasureErase *wanted)
+{
+    struct sr_bytes subject = sr_bytes_from(wanted->subject);
+    if (subject.size == 0 ||
+        sr_subject_patterns_match(change->patterns, subject, UINT32_MAX) != subject.size) {
+        return SR_API_NOT_A_SUBJECT;
+    }
+    if (wanted->reason[0] == 0 || strlen(wanted->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+        return SR_API_ERASURE_REASON;
+    }
+    return may_advance(draft, wanted->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
+}
+
+/* The revision ends here, since the record's link in the state hash follows it. */
+static int delete_records(struct sr_change change, Strongroom__ErasureEntry *entry,
+                          struct sr_err *err)
+{
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    struct sr_reply unwanted = {0};
+    uint8_t end[SR_KEY_BYTES_MAX];
+    memcpy(end, entry->subject.data, entry->subject.len);
+    end[entry->subject.len - 1] = '/' + 1;
+    change.touched = NULL; /* the audit log gets the subject, and no further names */
+    request.key = entry->subject;
+    request.range_end = (ProtobufCBinaryData){entry->subject.len, end};
+    int status = sr_change_delete_range(&change, &request, &unwanted, err);
+    entry->records = change.events;
+    entry->revision = sr_change_revision(&change);
+    return status == SR_OK ? sr_change_end(&change, err) : status;
+}
+
+static int erase(struct draft *draft, const struct sr_change *change,
+                 const Strongroom__ErasureErase *wanted, uint64_t wall_ms, struct sr_reply *reply,
+                 struct sr_err *err)
+{
+    Strongroom__ErasureRecord *record = &draft->record;
+    Strongroom__ErasureEntry *entry = &draft->entry;
+    struct sr_subject subject =
+        sr_subject_named(sr_view_cipher(change->view), sr_bytes_from(wanted->subject));
+    strongroom__erasure_entry__init(entry);
+    entry->number = ++record->erasures;
+    entry->subject = wanted->subject;
+    entry->time_ms = wall_ms;
+    int status = delete_records(*change, entry, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    entry->had_key = sr_subjects_erase(draft->store->subjects, subject.id, wanted->random.data);
+    record->key_epoch++;
+    if (record->n_pending < SR_ERASURES_LISTED_MAX) {
+        draft->pending[record->n_pending++] = entry;
+    }
+    if (sr_reply_open(reply)) {
+        size_t content = sr_response_begin(&reply->buf, SR_RESPONSE_BYTES(RESPONSE_ERASURE));
+        (void)strongroom__erasure_entry__pack(
+            entry, sr_buf_extend(&reply->buf, strongroom__erasure_entry__get_packed_size(entry)));
+        sr_response_end(&reply->buf, content);
+    }
+    return SR_OK;
+}
+
+/* ---- How far erasures are ---- */
+
+static enum sr_api_error note_member(struct draft *draft, Strongroom__ErasureMember *member)
+{
+    for (size_t i = 0; i < draft->record.n_members; i++) {
+        if (draft->members[i]->id == member->id && member->destroyed <= draft->record.erasures) {
+            draft->members[i] = member;
+            return SR_API_NONE;
+        }
+    }
+    return SR_API_ERASURE_INVALID;
+}
+
+static enum sr_api_error note_target(struct draft *draft, Strongroom__ErasureTarget *target)
+{
+    bool is_possible = target->destroyed <= draft->record.erasures &&
+                       target->settled <= target->destroyed &&
+                       strlen(target->problem) <= SR_ERASURE_TEXT_BYTES_MAX;
+    for (size_t i = 0; is_possible && i < draft->record.n_targets; i++) {
+        if (strcmp(draft->targets[i]->name, target->name) == 0) {
+            draft->targets[i] = target;
+            return SR_API_NONE;
+        }
+    }
+    return SR_API_ERASURE_INVALID;
+}
+
+static enum sr_api_error complete(struct draft *draft, uint64_t number, uint64_t wall_ms)
+{
+    Strongroom__ErasureRecord *record = &draft->record;
+    if (number <= record->completed || number > draft->holders.everywhere) {
+        return SR_API_ERASURE_INVALID;
+    }
+    record->completed = number;
+    record->completed_ms = wall_ms;
+    while (record->n_pending > 0 && record->pending[0]->number <= number) {
+        record->pending++;
+        record->n_pending--;
+    }
+    return SR_API_NONE;
+}
+
+/* ---- All of them ---- */
+
+static int install(struct draft *draft, struct sr_statehash *hash, struct sr_err *err)
+{
+    struct sr_store *store = draft->store;
+    struct sr_buf packed = {0};
+    draft->record.epoch++;
+    (void)strongroom__erasure_record__pack(
+        &draft->record,
+        sr_buf_extend(&packed, strongroom__erasure_record__get_packed_size(&draft->record)));
+    struct sr_part *part = sr_part_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    sr_buf_close(&packed);
+    int status = sr_erasure_part_check(store, part, err);
+    if (status != SR_OK) {
+        sr_part_unref(part);
+        return status;
+    }
+    store->apply.subjects = sr_subjects_point(store->subjects);
+    return sr_part_install(store, hash, SR_PART_ERASURE, part, err);
+}
+
+int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *wanted,
+                     uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
+                     struct sr_err *err)
+{
+    struct sr_store *store = change->store;
+    if (store->options.feature_level < SR_FEATURE_LEVEL_AUDIT) {
+        return sr_err_set(err, SR_FORMAT,
+                          "a command of feature level %d, but this node acts at level %u",
+                          SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
+    }
+    Strongroom__ErasureRecord *old = sr_erasure_unpack(store->parts[SR_PART_ERASURE]);
+    struct draft *draft = draft_of(store, old);
+    int status = SR_OK;
+    if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
+        *ret_error = configure(draft, wanted->configure);
+    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+        *ret_error = check_erase(draft, change, wanted->erase);
+        if (*ret_error == SR_API_NONE) {
+            status = erase(draft, change, wanted->erase, wall_ms, reply, err);
+        }
+    } else if (old->epoch == 0) {
+        *ret_error = SR_API_ERASURE_INVALID;
+    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER) {
+        *ret_error = note_member(draft, wanted->member);
+    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET) {
+        *ret_error = note_target(draft, wanted->target);
+    } else {
+        *ret_error = complete(draft, wanted->complete->number, wall_ms);
+    }
+    if (status == SR_OK && *ret_error == SR_API_NONE) {
+        status = install(draft, change->hash, err);
+    }
+    sr_free(draft);
+    sr_erasure_free(old);
+    return status;
+}

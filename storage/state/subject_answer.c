@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Apply knows no chance. So the salt is a keyed hash of the answer, as in SIV: two different
+ * answers never share a key.
+ */
+#include "storage/state/subject_answer.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/keys/curves.h"
+#include "storage/keys/seal.h"
+#include "storage/mvcc/store_internal.h"
+
+/* Read the list of subjects, and make one key of theirs. False: one of them is gone. */
+static bool join_keys(struct sr_store *store, struct sr_reader *reader,
+                      uint8_t ret_key[SR_KEY_BYTES])
+{
+    uint8_t key[SR_KEY_BYTES] = {0};
+    bool has_all = true;
+    memset(ret_key, 0, SR_KEY_BYTES);
+    (void)sr_read_u8(reader);
+    for (unsigned left = sr_read_u16(reader); has_all && left > 0; left--) {
+        struct sr_subject subject;
+        sr_read_copy(reader, subject.id, sizeof(subject.id));
+        subject.epoch = sr_read_u32(reader);
+        enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, key);
+        has_all = state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW;
+        sr_subject_derive(ret_key, SR_DERIVE_ANSWER, (struct sr_bytes){key, sizeof(key)}, ret_key);
+    }
+    sr_secret_wipe(key, sizeof(key));
+    return has_all;
+}
+
+/* Wipes @key. */
+static struct sr_sealer *sealer_of(uint8_t key[SR_KEY_BYTES], const uint8_t salt[SR_SALT_BYTES])
+{
+    sr_subject_derive(key, SR_DERIVE_ANSWER, (struct sr_bytes){salt, SR_SALT_BYTES}, key);
+    struct sr_sealer *sealer = sr_sealer_new(key);
+    sr_secret_wipe(key, SR_KEY_BYTES);
+    return sealer;
+}
+
+static int seal_answer(struct sr_store *store, struct sr_bytes answer, const struct sr_buf *shown,
+                       struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t salt[SR_SALT_BYTES];
+    struct sr_subject subject;
+    int status = sr_sha256(answer, salt, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_buf_append_u8(out, 0);
+    sr_buf_append_u16(out, (uint16_t)(shown->size / sizeof(subject)));
+    for (size_t at = 0; at < shown->size; at += sizeof(subject)) {
+        memcpy(&subject, shown->data + at, sizeof(subject));
+        sr_buf_append(out, subject.id, sizeof(subject.id));
+        sr_buf_append_u32(out, subject.epoch);
+    }
+    struct sr_reader reader = sr_reader_of(out->data, out->size);
+    sr_check(join_keys(store, &reader, key)); /* they have just opened the values */
+    sr_subject_derive(key, SR_DERIVE_SALT, (struct sr_bytes){salt, sizeof(salt)}, salt);
+    sr_buf_append(out, salt, sizeof(salt));
+    struct sr_sealer *sealer = sealer_of(key, salt);
+    status = sr_seal(sealer, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, answer.data, answer.size,
+                     sr_buf_extend(out, answer.size + SR_SEAL_TAG_BYTES), err);
+    sr_sealer_free(sealer);
+    return status;
+}
+
+int sr_subject_answer_remember(struct sr_store *store, const struct sr_request_name *name,
+                               const struct sr_outcome *outcome, bool without_body,
+                               const struct sr_buf *shown, struct sr_err *err)
+{
+    struct sr_bytes answer = {outcome->body.data, outcome->body.size};
+    if (shown->size == 0 || answer.size == 0 ||
+        answer.size > (size_t)SR_REMEMBERED_ANSWER_BYTES_MAX) {
+        sr_requests_remember(store, name, outcome, without_body);
+        return SR_OK;
+    }
+    struct sr_outcome sealed = {.error = outcome->error, .revision = outcome->revision};
+    int status = seal_answer(store, answer, shown, &sealed.body, err);
+    if (status == SR_OK) {
+        sr_requests_remember(store, name, &sealed, without_body);
+    }
+    sr_buf_close(&sealed.body);
+    return status;
+}
+
+int sr_subject_answer_open(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err)
+{
+    struct sr_buf *body = &outcome->body;
+    if (body->size == 0 || body->data[0] != 0) {
+        return SR_OK;
+    }
+    struct sr_reader reader = sr_reader_of(body->data, body->size);
+    uint8_t key[SR_KEY_BYTES];
+    int status = SR_CORRUPT;
+    if (join_keys(store, &reader, key) &&
+        sr_reader_left(&reader) >= SR_SALT_BYTES + SR_SEAL_TAG_BYTES) {
+        struct sr_sealer *sealer = sealer_of(key, body->data + reader.offset);
+        sr_buf_consume(body, reader.offset + SR_SALT_BYTES);
+        body->size -= SR_SEAL_TAG_BYTES;
+        status = sr_unseal(sealer, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, body->data, body->size,
+                           body->data, err);
+        sr_sealer_free(sealer);
+    }
+    sr_secret_wipe(key, sizeof(key));
+    if (status != SR_CORRUPT) {
+        return status;
+    }
+    sr_buf_close(body);
+    outcome->error = SR_API_ANSWER_FORGOTTEN;
+    return SR_OK;
+}
