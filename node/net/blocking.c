@@ -49,7 +49,8 @@ static int may_go_on(struct sr_blocking *blocking, struct sr_err *err)
     if (atomic_load(blocking->stop)) {
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
     }
-    if (blocking->tls != NULL && sr_tls_review(blocking->ssl, &blocking->review) != SR_TLS_GOOD) {
+    if (blocking->tls != NULL &&
+        sr_tls_review(blocking->ssl, &blocking->review) >= SR_TLS_CA_DROPPED) {
         blocking->is_broken = true;
         return sr_err_set(err, SR_NETWORK,
                           "the certificate of the other side is no longer trusted");

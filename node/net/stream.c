@@ -235,6 +235,11 @@ struct sr_stream *sr_stream_connect(uv_loop_t *loop, const struct sr_stream_targ
     return stream;
 }
 
+void sr_stream_redirect(struct sr_stream *stream, const struct sr_stream_events *events)
+{
+    stream->events = *events;
+}
+
 void sr_stream_pause(struct sr_stream *stream)
 {
     stream->is_paused = true;

@@ -105,6 +105,9 @@ struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
 /* Address of the other side for logs, "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
 
+/* From now on call @events, with the same argument. Also from within a callback. */
+void sr_stream_redirect(struct sr_stream *stream, const struct sr_stream_events *events);
+
 /* What the CAs and revocation lists that the port has now say of the other side. It is cheap: ask
  * at each tick. A stream whose certificate is revoked ends here, or before it reads again. */
 enum sr_tls_standing sr_stream_standing(struct sr_stream *stream);

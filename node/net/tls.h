@@ -23,8 +23,13 @@ struct sr_tls_files {
     struct sr_tls_port *port;
 };
 
-/* What has become of a certificate since its handshake. */
-enum sr_tls_standing { SR_TLS_GOOD, SR_TLS_CA_DROPPED, SR_TLS_REVOKED };
+/* What has become of the certificates of a connection since its handshake; the worst last. */
+enum sr_tls_standing {
+    SR_TLS_GOOD,
+    SR_TLS_OWN_REPLACED, /* we would show another one now */
+    SR_TLS_CA_DROPPED,   /* these two are about the other side */
+    SR_TLS_REVOKED,
+};
 
 /* The accepting side. @alpn names the protocols that it speaks, the best first, with commas between
  * them; NULL: any. A client must offer one of them, or the handshake fails with

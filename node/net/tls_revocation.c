@@ -138,6 +138,15 @@ int sr_tls_peer_verdict(const SSL *ssl)
     return verdict;
 }
 
+static bool is_own_replaced(const SSL *ssl, const struct sr_tls *tls)
+{
+    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
+    bool differs = X509_cmp(SSL_CTX_get0_certificate(SSL_get_SSL_CTX(ssl)),
+                            sk_X509_value(bundle->chain, 0)) != 0;
+    sr_tls_bundle_free(bundle);
+    return differs;
+}
+
 /* An expired list closes nothing that is open, just as an expired certificate does not. */
 enum sr_tls_standing sr_tls_review(const SSL *ssl, struct tls_review *review)
 {
@@ -148,6 +157,7 @@ enum sr_tls_standing sr_tls_review(const SSL *ssl, struct tls_review *review)
         review->changes = changes;
         review->standing = verdict == X509_V_ERR_CERT_REVOKED     ? SR_TLS_REVOKED
                            : verdict == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_CA_DROPPED
+                           : is_own_replaced(ssl, tls)            ? SR_TLS_OWN_REPLACED
                                                                   : SR_TLS_GOOD;
     }
     return review->standing;

@@ -320,7 +320,8 @@ void incoming_tick(struct incoming *incoming, uint64_t now_ns)
     link_input_trim(&incoming->input);
     if (!incoming->is_ending && now_ns - incoming->heard_ns > SILENCE_MAX_NS) {
         end_with_warning(incoming, "silent for too long");
-    } else if (!incoming->is_ending && sr_stream_standing(incoming->stream) != SR_TLS_GOOD) {
+    } else if (!incoming->is_ending &&
+               handover_is_overdue(incoming->stream, &incoming->dropped_ca_ticks)) {
         end_with_warning(incoming, "its certificate is no longer trusted");
     } else if (incoming->guest.is_in &&
                now_ns - incoming->accepted_ns > SR_HANDSHAKE_TIMEOUT_MS * UINT64_C(1000000)) {

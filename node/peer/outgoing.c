@@ -65,6 +65,7 @@ static void drop_link(struct outgoing *outgoing, const struct sr_err *reason)
     bool was_up = outgoing->state == OUTGOING_UP;
     outgoing->state = OUTGOING_ENDING;
     outgoing->problem = *reason;
+    handover_cancel(outgoing);
     uv_timer_stop(&outgoing->timer);
     sr_stream_close(outgoing->stream, true);
     if (was_up) {
@@ -84,7 +85,7 @@ static void on_open(void *arg, struct sr_stream *stream)
     link_send_hello(outgoing->peers, stream, outgoing->member->id, outgoing->session);
 }
 
-static void send_ping(struct outgoing *outgoing, uint64_t now_ns)
+void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns)
 {
     Strongroom__Ping ping = STRONGROOM__PING__INIT;
     ping.sent_ns = now_ns;
@@ -113,15 +114,15 @@ static bool is_told_removed(const struct outgoing *outgoing, const Strongroom__H
            hello->session == outgoing->session;
 }
 
-static bool check_answer(const struct outgoing *outgoing, const Strongroom__Hello *hello,
-                         struct sr_err *err)
+bool outgoing_check_answer(const struct outgoing *outgoing, const struct sr_stream *stream,
+                           const Strongroom__Hello *hello, struct sr_err *err)
 {
     if (hello->refusal[0] != '\0') {
         sr_err_set(err, SR_REFUSED, "the member says: %.200s", hello->refusal);
         return false;
     }
     struct refusal refusal;
-    struct member *member = link_check_hello(outgoing->peers, hello, outgoing->stream, &refusal);
+    struct member *member = link_check_hello(outgoing->peers, hello, stream, &refusal);
     if (member == NULL) {
         sr_err_set(err, SR_REFUSED, "%s", refusal.text);
         return false;
@@ -146,7 +147,7 @@ static void come_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
            outgoing->member->name, sr_stream_peer_address(outgoing->stream), hello->feature_level);
     outgoing->peers->events.on_link(outgoing->peers->arg, outgoing->member->id, true);
     if (outgoing->state == OUTGOING_UP) {
-        send_ping(outgoing, sr_clock_monotonic_ns());
+        outgoing_ping(outgoing, sr_clock_monotonic_ns());
     }
 }
 
@@ -161,13 +162,16 @@ static void take_pong(struct outgoing *outgoing, const Strongroom__Pong *pong)
     /* Only now the link has proved to work. One that comes up and falls keeps its back-off. */
     outgoing->backoff_ms = BACKOFF_MIN_MS;
     outgoing->reported[0] = '\0';
+    if (pong->sent_ns == outgoing->ping_ns) {
+        handover_drained(outgoing);
+    }
 }
 
 static void on_answer(struct outgoing *outgoing, const Strongroom__Hello *hello)
 {
     struct sr_peers *peers = outgoing->peers;
     struct sr_err err = {0};
-    if (check_answer(outgoing, hello, &err)) {
+    if (outgoing_check_answer(outgoing, outgoing->stream, hello, &err)) {
         come_up(outgoing, hello);
         return;
     }
@@ -218,6 +222,8 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     bool was_up = outgoing->state == OUTGOING_UP;
     struct sr_err why = outgoing->problem.status == SR_OK ? *reason : outgoing->problem;
     outgoing->problem = (struct sr_err){0};
+    handover_cancel(outgoing);
+    outgoing->dropped_ca_ticks = 0;
     outgoing->stream = NULL;
     link_input_close(&outgoing->input);
     if (!peers->is_closing && !outgoing->member->is_leaving) {
@@ -231,7 +237,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     members_unreference(outgoing->member);
 }
 
-static const struct sr_stream_events stream_events = {
+const struct sr_stream_events outgoing_events = {
     .on_open = on_open, .on_data = on_data, .on_close = on_close};
 
 void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address)
@@ -240,7 +246,7 @@ void outgoing_connect(struct outgoing *outgoing, const struct sockaddr *address)
     struct sr_peers *peers = outgoing->peers;
     struct sr_stream_target target = {address, outgoing->member->name};
     outgoing->stream = sr_stream_connect(peers->loop, &target, peers->client_tls,
-                                         CONNECT_TIMEOUT_MS, &stream_events, outgoing, &err);
+                                         CONNECT_TIMEOUT_MS, &outgoing_events, outgoing, &err);
     if (outgoing->stream == NULL) {
         outgoing_retry_later(outgoing, &err);
         return;
@@ -290,8 +296,12 @@ void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns)
     if (outgoing->state != OUTGOING_UP) {
         return;
     }
-    if (sr_stream_standing(outgoing->stream) != SR_TLS_GOOD) {
+    if (handover_is_overdue(outgoing->stream, &outgoing->dropped_ca_ticks)) {
         drop_link(outgoing, &(struct sr_err){SR_NETWORK, "its certificate is no longer trusted"});
+        return;
+    }
+    handover_tick(outgoing);
+    if (outgoing->handover.state >= HANDOVER_DRAINING) {
         return;
     }
     /* On a slow line with much to send, pongs come late. While its backlog shrinks, the link is
@@ -305,7 +315,7 @@ void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns)
         drop_link(outgoing, &err);
         return;
     }
-    send_ping(outgoing, now_ns);
+    outgoing_ping(outgoing, now_ns);
 }
 
 static void on_timer_closed(uv_handle_t *handle)
@@ -350,6 +360,7 @@ void outgoing_close(struct outgoing *outgoing, bool abort)
     if (outgoing->stream != NULL) {
         outgoing->state = OUTGOING_ENDING;
         sr_gauge_set(&outgoing->member->metrics.up, 0);
+        handover_cancel(outgoing);
         sr_stream_close(outgoing->stream, abort);
     }
 }

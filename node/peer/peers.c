@@ -217,8 +217,10 @@ bool sr_peers_send(struct sr_peers *peers, uint64_t member, const Strongroom__En
     struct outgoing *outgoing = &to->outgoing;
     struct sr_buf *out = NULL;
     if (outgoing->state == OUTGOING_UP &&
-        sr_stream_pending(outgoing->stream) < SR_PEER_WRITE_BYTES_MAX) {
-        out = sr_stream_gather(outgoing->stream);
+        sr_stream_pending(outgoing->stream) + outgoing->handover.held.size <
+            SR_PEER_WRITE_BYTES_MAX) {
+        out = outgoing->handover.state >= HANDOVER_DRAINING ? &outgoing->handover.held
+                                                            : sr_stream_gather(outgoing->stream);
     }
     if (out == NULL) {
         sr_count(&to->metrics.dropped_messages, 1);

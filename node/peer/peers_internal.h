@@ -75,6 +75,18 @@ enum outgoing_state {
     OUTGOING_ENDING
 };
 
+/* A link that is UP moves to a new connection: see handover.c. */
+struct handover {
+    enum { HANDOVER_NONE, HANDOVER_CONNECTING, HANDOVER_DRAINING, HANDOVER_GREETING } state;
+    struct sr_stream *stream;
+    struct link_input input;
+    struct sr_buf held; /* frames that wait, from DRAINING on */
+    unsigned ticks;     /* since they wait */
+};
+
+/* For how many ticks a link may stay after its CA was dropped: the time for a handover. */
+#define DROPPED_CA_TICKS_MAX 3
+
 struct outgoing {
     struct sr_peers *peers;
     struct member *member;
@@ -95,6 +107,8 @@ struct outgoing {
     unsigned pings_unanswered;
     uint64_t sent_bytes_at_ping;
     bool has_backlog_at_ping;
+    struct handover handover;
+    unsigned dropped_ca_ticks;
 };
 
 /* The processes that came as the same member: see twins.c. Each is known by the first half of its
@@ -140,6 +154,7 @@ struct incoming {
     struct sr_guest guest; /* until its hello was accepted */
     bool is_neighbour;     /* from the host of a member */
     bool is_ending;
+    unsigned dropped_ca_ticks;
 };
 
 struct sr_peers {
@@ -236,7 +251,22 @@ bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongro
 /* Join the threads that are done; wait for them when @all. */
 void bulk_reap(struct sr_peers *peers, bool all);
 
+/* handover.c */
+/* Begin one if the certificates call for it, or end one that takes too long. */
+void handover_tick(struct outgoing *outgoing);
+/* The newest ping was answered. */
+void handover_drained(struct outgoing *outgoing);
+/* Stay with the old connection, which gets the frames that wait. Fine if there is no handover. */
+void handover_cancel(struct outgoing *outgoing);
+/* Call it once a tick. Whether @stream has to end for its certificate; @ticks counts for that. */
+bool handover_is_overdue(struct sr_stream *stream, unsigned *ticks);
+
 /* outgoing.c */
+extern const struct sr_stream_events outgoing_events;
+void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns);
+/* Whether @hello, which came on @stream, accepts ours. */
+bool outgoing_check_answer(const struct outgoing *outgoing, const struct sr_stream *stream,
+                           const Strongroom__Hello *hello, struct sr_err *err);
 void outgoing_init(struct outgoing *outgoing, struct sr_peers *peers, struct member *member);
 void outgoing_start(struct outgoing *outgoing);
 /* The member's address has changed. */

@@ -3,6 +3,7 @@
 
 import shutil
 import signal
+import time
 
 import audited
 import pytest
@@ -133,8 +134,8 @@ def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_propert
         workload.stubs = [rpc_pb2_grpc.KVStub(channel) for channel in channels]
         workload.wait_writes(20)
 
-    def links():
-        return sum(node.log().count('msg="link up"') for node in cluster.nodes)
+    def count(text):
+        return sum(node.log().count(text) for node in cluster.nodes)
 
     with Workload(cluster, clients, clients, call_timeout_s=60) as workload, \
             Command(cluster).start("watch", "mark", "--revision", "1") as watch:
@@ -142,13 +143,15 @@ def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_propert
         assert "before" in next_line(watch)
         for _ in range(5 if SOAK else 1):
             cluster.wait_caught_up()
-            before = links()
+            before = count("link renewed")
             change_ca(cluster, reconnect)
-            wait_for(lambda: links() >= before + 12, "all links to be made anew")
+            wait_for(lambda: count("link renewed") >= before + 6, "all links to move")
+            time.sleep(5)  # one that still has an old certificate would be cut
             workload.wait_writes(20)
         cluster.put("mark", "after")
         assert "after" in next_line(watch)
     assert not workload.last_errors
+    assert not count("its certificate is no longer trusted")
     workload.check_end(cluster.nodes[0])
     assert cluster.strongroom("status", "--cert", old / "app.crt", "--key", old / "app.key", check=False).returncode == 1
     record_property("figures", f"{workload.writes} writes, {workload.reads} reads, none failed")

@@ -88,6 +88,7 @@ void cluster_open_node(struct cluster *cluster, size_t index, const char *stem, 
     struct sr_tls_files files = {.certificate = fixture_path(stem, "crt"),
                                  fixture_path(stem, "key"),
                                  fixture_path("ca", "crt")};
+    files.port = cluster->ports[index];
     struct sr_peers_options options = {
         .loop = &cluster->loop,
         .cluster_id = cluster_id,
