@@ -68,6 +68,8 @@ data:
         ca: /etc/strongroom/monitoring-ca.crt
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
+    audit:
+      enabled: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -111,6 +113,8 @@ data:
         ca: /etc/strongroom/monitoring-ca.crt
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
+    audit:
+      enabled: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -154,6 +158,8 @@ data:
         ca: /etc/strongroom/monitoring-ca.crt
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
+    audit:
+      enabled: true
     client:
       listen: 0.0.0.0:2379
       tls:

@@ -34,6 +34,7 @@ extraVolumeMounts: []
 # Merged into each member's configuration: deploy/strongroom.yaml has the fields.
 # The files of the member's Secret are in /etc/strongroom.
 config:
+  audit: {enabled: true}
   cluster:
     administrators: [root]
   client: {listen: "0.0.0.0:2379"}
