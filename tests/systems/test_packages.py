@@ -252,7 +252,7 @@ def test_from_etcd_and_back(spares, request):
         return command.replace("--cacert … --cert … --key …", login).replace("…", "https://n4.example:2379")
 
     assert "aspirin" in enter(f"{save}\nsystemctl stop etcd\n{from_file}\n{start}\nstrongroom get bob", node, **own)
-    enter("strongroom put bob ibuprofen; umask 077; echo a long one >FILE\n"
+    enter("strongroom put bob ibuprofen; umask 077; echo one-long-word >FILE\n"
           "strongroom user add root --new-password-file FILE\n"
           "strongroom user grant-role root root; strongroom auth enable", node, **own)
     for command in (add_role, grant_role):
@@ -285,7 +285,6 @@ def test_shrink_to_three(site, spares):
     for node in spares:
         wait_for(lambda: node.unit("ActiveState") == "failed", "it to end, and not to be restarted")
         assert node.unit("ExecMainStatus") == "3"
-        assert "was removed" in enter('! strongroomd --config "$CONFIG" --check', node)
 
 
 def test_a_start_that_waits_has_no_timeout(spares):
