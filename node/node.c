@@ -70,6 +70,13 @@ static void on_snapshot_complete(void *arg)
     sem_post(&node->wake);
 }
 
+static void on_resealed(void *arg)
+{
+    struct sr_node *node = arg;
+    atomic_store(&node->resealed, true);
+    sem_post(&node->wake);
+}
+
 /* ---- Up ---- */
 
 static int open_storage(struct sr_node *node, struct sr_err *err)
@@ -190,6 +197,21 @@ static void start_scrubber(struct sr_node *node)
     node->scrubber = sr_scrubber_start(&options);
 }
 
+static void start_rotation(struct sr_node *node)
+{
+    struct sr_rotation_options options = {
+        .dir = &node->dir,
+        .store = node->store,
+        .log = node->log,
+        .consensus = node->consensus,
+        .proposer = node->proposer,
+        .controller = sr_controller_loop_controller(node->controller),
+        .on_resealed = on_resealed,
+        .arg = node,
+    };
+    node->rotation = sr_rotation_start(&options, node->config);
+}
+
 static int start_admin(struct sr_node *node, struct sr_err *err)
 {
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_ADMIN)};
@@ -232,6 +254,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     }
     start_controller(node);
     start_scrubber(node);
+    start_rotation(node);
     sr_backups_start(node->backups, node->consensus);
     sr_node_start_services(node, loop_origins);
     status = start_admin(node, err);
@@ -278,7 +301,7 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
         sr_leave_remember(&node->dir, node->store, err);
         return err->status;
     }
-    *ret_restart = atomic_load(&node->restarting);
+    *ret_restart = atomic_load(&node->restarting) || atomic_load(&node->resealed);
     return SR_OK;
 }
 
@@ -312,6 +335,7 @@ void sr_node_stop(struct sr_node *node)
     if (node->proposer != NULL) {
         sr_proposer_stop(node->proposer);
     }
+    sr_rotation_stop(node->rotation);
     sr_controller_loop_stop(node->controller);
     sr_backups_stop(node->backups);
     sr_snapshots_stop_fetching(node->snapshots);
@@ -328,6 +352,7 @@ void sr_node_stop(struct sr_node *node)
         sr_service_free(node->services[i]);
     }
     sr_certificates_free(node->certificates);
+    sr_rotation_free(node->rotation, atomic_load(&node->failure) == FAILURE_NONE);
     sr_raftlog_close(node->log);
     sr_store_close(node->store);
     sr_datadir_close(&node->dir);

@@ -17,6 +17,7 @@
 #include "node/cluster/join_server.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/scrubber.h"
+#include "node/keys/rotation.h"
 #include "node/node.h"
 #include "node/snapshot/snapshots.h"
 
@@ -39,6 +40,7 @@ struct sr_node {
     struct sr_snapshots *snapshots;
     struct sr_backups *backups;
     struct sr_scrubber *scrubber;
+    struct sr_rotation *rotation;
     struct sr_initial_members initial_members;
     struct sr_probes *probes;
     struct sr_passwords *passwords;
@@ -55,6 +57,7 @@ struct sr_node {
     atomic_bool is_reload_asked;
     atomic_bool stopping;   /* read by the admin port */
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */
+    atomic_bool resealed;   /* stop as if asked to, and start again with the resealed state */
     atomic_int failure;     /* enum failure_state */
     struct sr_err failed;   /* valid with FAILURE_KNOWN */
 };

@@ -56,6 +56,18 @@ static void back_up_now(void *arg)
     sr_backups_run_now(node->backups);
 }
 
+static struct sr_key_list *get_keys(void *arg)
+{
+    const struct sr_node *node = arg;
+    return sr_rotation_list(node->rotation);
+}
+
+static int change_key(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err)
+{
+    const struct sr_node *node = arg;
+    return sr_rotation_change(node->rotation, kind, actor, err);
+}
+
 static void get_overview(void *arg, struct sr_cluster_overview *ret)
 {
     const struct sr_node *node = arg;
@@ -82,6 +94,7 @@ static void describe_node(struct sr_node *node)
         .rpc = node->rpc,
         .watches = &node->watch_metrics,
         .overview = get_overview,
+        .keys = get_keys,
         .offsite = get_offsite,
         .arg = node,
         .stopping = &node->stopping,
@@ -135,6 +148,8 @@ static void describe_services(struct sr_node *node, struct sr_service_context *r
         .offsite = get_offsite,
         .version = get_version,
         .back_up_now = back_up_now,
+        .keys = get_keys,
+        .change_key = change_key,
         .page = make_page,
         .ask_stop = ask_stop,
         .reload = reload,

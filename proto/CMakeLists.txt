@@ -2,7 +2,7 @@
 find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
 set(protos kv rpc watch lease leasepb authpb auth lock election cluster offsite archive audit users command
-    node peer health strongroom)
+    keys node peer health strongroom)
 list(APPEND protos subjects erasure)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})

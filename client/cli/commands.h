@@ -54,6 +54,7 @@ int command_manual(int argc, char **argv);
 int command_import_records(int argc, char **argv, void (*print_help)(void));
 int command_dev(int argc, char **argv);
 int command_init(int argc, char **argv);
+int command_key(int argc, char **argv);
 int command_keygen(int argc, char **argv);
 int command_pki(int argc, char **argv);
 int command_member(int argc, char **argv);

@@ -55,6 +55,7 @@ const struct command commands[] = {
     {"profile", command_profile, "keep the settings for each cluster under a name"},
     {"dev", command_dev, "run a throw-away node, for development and tests"},
     {"init", command_init, "write the configuration, keys and certificates of a new cluster"},
+    {"key", command_key, "list and change master keys, data keys and the archive secret"},
     {"keygen", command_keygen, "make a master key for a node"},
     {"pki", command_pki, "make a certificate authority, and certificates for nodes and clients"},
     {"status", command_status,

@@ -9,6 +9,7 @@
 #include "node/backup/scheduler.h"
 #include "node/cluster/overview.h"
 #include "node/consensus/consensus.h"
+#include "node/keys/key_list.h"
 #include "node/net/certificates.h"
 #include "node/net/tls.h"
 #include "node/rpc/rpc.h"
@@ -41,6 +42,7 @@ struct sr_admin_options {
     const struct sr_rpc *rpc;
     const struct sr_watch_metrics *watches;
     void (*overview)(void *arg, struct sr_cluster_overview *ret); /* any thread */
+    struct sr_key_list *(*keys)(void *arg); /* as sr_rotation_list; may be NULL */
     /* What this node knows of backups. Any thread. NULL: it makes none. */
     void (*offsite)(void *arg, struct sr_backup_scheduler_view *ret);
     void *arg;

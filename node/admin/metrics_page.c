@@ -325,6 +325,7 @@ void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page)
     put_peers(node, page);
     sr_members_metrics(node, page);
     sr_backup_metrics(node, page);
+    sr_key_metrics(node, page);
     sr_client_metrics(node, page);
     sr_process_metrics(page);
 }

@@ -44,6 +44,7 @@ strongroom_library(sr_api
         table.c
         turn.c
         users_tick.c
+        v1_keys.c
         v1_member_status.c
         v1_members.c
         v1_node.c

@@ -14,6 +14,7 @@
 #include "node/config/merge.h"
 #include "node/consensus/consensus.h"
 #include "node/consensus/core/progress.h"
+#include "node/keys/key_list.h"
 #include "node/rpc/rpc.h"
 #include "proto/audit.pb-c.h"
 #include "proto/users.pb-c.h"
@@ -51,6 +52,9 @@ struct sr_service_context {
      * makes no backups. */
     void (*offsite)(void *arg, struct sr_backup_scheduler_view *ret);
     void (*back_up_now)(void *arg);
+    /* As sr_rotation_list and sr_rotation_change. */
+    struct sr_key_list *(*keys)(void *arg);
+    int (*change_key)(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err);
     /* As sr_peers_version. NULL: none is known. */
     void (*version)(void *arg, uint64_t member, char *ret);
     struct sr_watch_metrics *watch_metrics;

@@ -6,6 +6,7 @@
 #define SR_NODE_API_V1_H
 
 #include "node/api/internal.h"
+#include "proto/keys.pb-c.h"
 
 /* v1_member_status.c */
 void service_member_status(struct sr_service *service, struct sr_call *call,
@@ -34,5 +35,12 @@ void service_snapshot_now(struct sr_service *service, struct sr_call *call,
                           ProtobufCMessage *message);
 void service_snapshot_forget(struct sr_service *service, struct sr_call *call,
                              ProtobufCMessage *message);
+
+/* v1_keys.c */
+void service_key_list(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+void service_key_rotate(struct sr_service *service, struct sr_call *call,
+                        ProtobufCMessage *message);
+void service_key_rewrap(struct sr_service *service, struct sr_call *call,
+                        ProtobufCMessage *message);
 
 #endif

@@ -224,24 +224,7 @@ const struct sr_survivor *sr_survivor_best(const struct sr_survivor *survivors, 
 
 int sr_survivor_apply_rest(struct sr_survivor *survivor, struct sr_err *err)
 {
-    struct sr_store *store = survivor->store;
-    struct sr_buf scratch = {0};
-    struct sr_raftlog_entry entry;
-    int status = SR_OK;
-    for (uint64_t index = survivor->stored_index + 1;
-         status == SR_OK && index <= survivor->log_state.last_index; index++) {
-        status = sr_raftlog_read(survivor->log, index, &scratch, &entry, err);
-        if (status == SR_OK) {
-            status = sr_entry_apply(store, index, &entry, NULL, err);
-        }
-        if (status == SR_OK && sr_store_freeze(store, false)) {
-            status = sr_store_flush(store, err);
-        }
-    }
-    sr_buf_close(&scratch);
-    while (status == SR_OK && sr_store_durable_index(store) < sr_store_applied_index(store)) {
-        (void)sr_store_freeze(store, true);
-        status = sr_store_flush(store, err);
-    }
+    int status = sr_entries_replay(survivor->store, survivor->log, survivor->log_state.last_index,
+                                   true, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s: apply its log", survivor->dir);
 }

@@ -168,6 +168,7 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
         atomic_store(&lmdb->has_leases, true);
     }
     if (status == SR_OK) {
+        lmdb->names_dek_id = dek_id;
         status = sr_keycodec_new(options->keyring, dek_id, &lmdb->codec, err);
     }
     if (status == SR_NOT_FOUND) {

@@ -69,6 +69,8 @@ struct sr_lmdb {
     const struct sr_keyring *keyring;
     struct sr_keycodec *codec;
     struct sr_session session;
+    uint32_t names_dek_id;
+    struct sr_counter sealed; /* values, since the open */
 };
 
 /* Open or create the environment, with the checks of sr_store_open. A new one starts with @initial

@@ -129,7 +129,8 @@ int sr_sealed_value_make(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, st
     uint8_t *sealed;
     int status = SR_OK;
 
-    if (session->sealer == NULL || sr_sealer_spent(session->sealer)) {
+    if (session->sealer == NULL || sr_sealer_spent(session->sealer) ||
+        session->dek_id != sr_keyring_active_id(lmdb->keyring)) {
         status = session_begin(lmdb, txn, err);
     }
     if (status == SR_OK && !session->committed && session->stored_in != txn) {
@@ -138,6 +139,7 @@ int sr_sealed_value_make(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, st
     if (status != SR_OK) {
         return status;
     }
+    sr_count(&lmdb->sealed, 1);
     counter = sr_sealer_next(session->sealer);
     sealed = sr_buf_extend(out, plain.size + overhead_of(domain));
     if (is_short(domain)) {

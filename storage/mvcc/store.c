@@ -225,3 +225,13 @@ int sr_store_failure(const struct sr_store *store, struct sr_err *err)
     pthread_mutex_unlock(&store->self->mutex);
     return status;
 }
+
+uint32_t sr_store_oldest_key(const struct sr_store *store)
+{
+    return store->lmdb.names_dek_id;
+}
+
+uint64_t sr_store_sealed(const struct sr_store *store)
+{
+    return sr_counter_read(&store->lmdb.sealed);
+}

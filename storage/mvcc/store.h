@@ -131,6 +131,10 @@ int64_t sr_store_revision(const struct sr_store *store);
 int64_t sr_store_compact_revision(const struct sr_store *store); /* -1: never compacted */
 /* Whether the disk has room for puts. The flush thread keeps this up to date. */
 bool sr_store_has_space(const struct sr_store *store);
+/* The oldest data key that the store needs: the one that was active when it was created. */
+uint32_t sr_store_oldest_key(const struct sr_store *store);
+/* How many values it has sealed since it was opened. */
+uint64_t sr_store_sealed(const struct sr_store *store);
 /* How large the database file can ever become. */
 uint64_t sr_store_bytes_max(const struct sr_store *store);
 /* SR_OK, or the error that the store has failed with. Its text goes to @err. */

@@ -106,6 +106,9 @@ void sr_snapshot_reader_close(
 
 struct sr_snapshot_writer;
 
+/* Hears of each chunk that is read back, and may sleep. False ends the work with SR_CLOSED. */
+typedef bool sr_snapshot_pace(void *arg, size_t bytes);
+
 struct sr_snapshot_writer_options {
     const char *dir; /* of the staged state; exists; empty, or left by a writer */
     const struct sr_keyring *keyring;
@@ -115,6 +118,8 @@ struct sr_snapshot_writer_options {
     uint64_t disk_reserve_bytes; /* likewise: below it, SR_NO_SPACE */
     size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000, or 4 MiB of them.
                                   * The index follows after twice as many; 0: the store's default */
+    sr_snapshot_pace *pace;      /* may be NULL */
+    void *arg;
 };
 
 /* Begin to stage a snapshot, or continue what an earlier writer staged in @dir. SR_NO_SPACE, SR_IO.
@@ -150,6 +155,6 @@ int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err
 
 /* Read all of @store through a reader. SR_CORRUPT: the content hash is not @content. */
 int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT_HASH_BYTES],
-                       struct sr_err *err);
+                       sr_snapshot_pace *pace, void *arg, struct sr_err *err);
 
 #endif

@@ -74,7 +74,9 @@ static int verify(struct sr_snapshot_writer *writer, struct sr_err *err)
     if (status == SR_OK) {
         status = sr_snapshot_writer_check_count(writer, writer->position.versions, err);
     }
-    return status == SR_OK ? sr_snapshot_verify(writer->store, writer->expected, err) : status;
+    return status == SR_OK ? sr_snapshot_verify(writer->store, writer->expected,
+                                                writer->options.pace, writer->options.arg, err)
+                           : status;
 }
 
 int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *err)

@@ -7,4 +7,4 @@ strongroom_library(sr_state
         parts.c range.c range_sort.c response.c revision.c sessions_change.c txn.c txn_path.c
         txn_read.c users_change.c users_record.c
         erasure_change.c erasure_record.c subject_answer.c subject_command.c
-    LINK sr_mvcc sr_proto)
+    LINK sr_mvcc sr_raftlog sr_proto)

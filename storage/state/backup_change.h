@@ -21,13 +21,16 @@ enum sr_api_error sr_backup_change(const Strongroom__OffsiteRecord *record,
                                    const Strongroom__OffsiteChange *change,
                                    struct sr_buf *ret_packed);
 
-/* Replace the archive secret of @record by @secret, whose digest is @digest, because the removed
- * member @removed has the old one. @signature is the old key's, over the new public key.
+/* Replace the archive secret of @record by @secret, whose digest is @digest, for the reason
+ * that @why gives. @signature is the old key's, over the new public key.
  * @ret_packed as above. */
 enum sr_api_error sr_backup_reseal(const Strongroom__OffsiteRecord *record,
                                    const struct sr_archive_secret *secret,
                                    const uint8_t digest[SR_SHA256_BYTES],
-                                   const uint8_t signature[SR_SIGNATURE_BYTES], uint64_t removed,
-                                   struct sr_buf *ret_packed);
+                                   const uint8_t signature[SR_SIGNATURE_BYTES],
+                                   const Strongroom__OffsiteReseal *why, struct sr_buf *ret_packed);
+/* Note since when the secret is there, unless that is known. @ret_packed as above. */
+enum sr_api_error sr_backup_date(const Strongroom__OffsiteRecord *record, uint64_t secret_ms,
+                                 struct sr_buf *ret_packed);
 
 #endif

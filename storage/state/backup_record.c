@@ -153,7 +153,7 @@ static int apply_reseal(struct sr_store *store, struct sr_statehash *hash,
             SR_OK) { /* it begins with the seed */
         Strongroom__OffsiteRecord *record = unpack_catalogue(store->parts[SR_PART_BACKUPS]);
         sr_check(record != NULL); /* as below */
-        *ret_error = sr_backup_reseal(record, secret, digest, signature, reseal->removed, &out);
+        *ret_error = sr_backup_reseal(record, secret, digest, signature, reseal, &out);
         strongroom__offsite_record__free_unpacked(record, NULL);
     }
     if (out.size > 0) {
@@ -179,7 +179,9 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
     }
     Strongroom__OffsiteRecord *before = unpack_catalogue(store->parts[SR_PART_BACKUPS]);
     sr_check(before != NULL); /* it was unpacked, or packed, when it was taken over */
-    *ret_error = sr_backup_change(before, change, &packed);
+    *ret_error = change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE
+                     ? sr_backup_date(before, change->date, &packed)
+                     : sr_backup_change(before, change, &packed);
     int status = SR_OK;
     if (packed.size > 0) {
         status = install_record(store, hash, (struct sr_bytes){packed.data, packed.size},
@@ -195,6 +197,11 @@ static unsigned level_of(const Strongroom__OffsiteChange *change)
     if (change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE &&
         change->complete->dates_entry) {
         return SR_FEATURE_LEVEL_LEASES;
+    }
+    if (change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE ||
+        (change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL &&
+         change->reseal->follows.len > 0)) {
+        return SR_FEATURE_LEVEL_AUDIT;
     }
     bool is_new = change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE ||
                   change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING ||

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A member was removed, and its disk has the archive secret: what is backed up from now on is
- * sealed and signed with another one (decision 0041). Of those before, the public halves stay
- * known.
+ * A member was removed, and its disk has the archive secret; or its time is up. What is backed up
+ * from now on is sealed and signed with another one (decision 0041). Of those before, the public
+ * halves stay known.
  */
 #include <string.h>
 
@@ -59,17 +59,27 @@ static void mark_chains(struct next *next, const Strongroom__OffsiteRecord *reco
     next->record.chain = next->chains;
 }
 
+static enum sr_api_error pack_next(Strongroom__OffsiteRecord *next, struct sr_buf *ret_packed)
+{
+    next->epoch++;
+    size_t size = strongroom__offsite_record__get_packed_size(next);
+    (void)strongroom__offsite_record__pack(next, sr_buf_extend(ret_packed, size));
+    return SR_API_NONE;
+}
+
 enum sr_api_error sr_backup_reseal(const Strongroom__OffsiteRecord *record,
                                    const struct sr_archive_secret *secret,
                                    const uint8_t digest[SR_SHA256_BYTES],
-                                   const uint8_t signature[SR_SIGNATURE_BYTES], uint64_t removed,
-                                   struct sr_buf *ret_packed)
+                                   const uint8_t signature[SR_SIGNATURE_BYTES],
+                                   const Strongroom__OffsiteReseal *why, struct sr_buf *ret_packed)
 {
     struct next next = {.record = *record};
-    if (removed == 0) {
+    if (why->follows.len != (why->removed == 0 ? SR_SIGNING_BYTES : 0)) {
         return SR_API_OFFSITE_INVALID;
     }
-    if (record->resealed_for == removed) {
+    if (why->removed == 0
+            ? memcmp(why->follows.data, record->public_key.data, SR_SIGNING_BYTES) != 0
+            : record->resealed_for == why->removed) {
         return SR_API_NONE; /* by another leader */
     }
     if (sr_backup_has_signed(record, secret->public_key)) {
@@ -80,11 +90,34 @@ enum sr_api_error sr_backup_reseal(const Strongroom__OffsiteRecord *record,
     next.record.public_key = copy(next.public_key, secret->public_key, SR_SIGNING_BYTES);
     next.record.archive_kek_id = copy(next.kek_id, secret->kek_id, SR_KEY_ID_BYTES);
     next.record.secret_sha256 = copy(next.digest, digest, SR_SHA256_BYTES);
-    next.record.resealed_for = removed;
-    next.record.epoch++;
-    size_t size = strongroom__offsite_record__get_packed_size(&next.record);
-    (void)strongroom__offsite_record__pack(&next.record, sr_buf_extend(ret_packed, size));
-    return SR_API_NONE;
+    next.record.resealed_for = why->removed == 0 ? record->resealed_for : why->removed;
+    next.record.secret_ms = 0;
+    return pack_next(&next.record, ret_packed);
+}
+
+static uint64_t count_completed(const Strongroom__OffsiteRecord *record)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < record->n_chain; i++) {
+        count += record->chain[i]->completed;
+    }
+    return count;
+}
+
+enum sr_api_error sr_backup_date(const Strongroom__OffsiteRecord *record, uint64_t secret_ms,
+                                 struct sr_buf *ret_packed)
+{
+    Strongroom__OffsiteRecord next = *record;
+    next.secret_ms = secret_ms;
+    next.completed_before = record->n_former == 0 ? 0 : count_completed(record);
+    return record->secret_ms != 0 ? SR_API_NONE : pack_next(&next, ret_packed);
+}
+
+uint64_t sr_backup_secret_uses(const Strongroom__OffsiteRecord *record)
+{
+    uint64_t count = count_completed(record);
+    bool is_known = record->secret_ms != 0 || record->n_former == 0;
+    return is_known && count > record->completed_before ? count - record->completed_before : 0;
 }
 
 bool sr_backup_has_signed(const Strongroom__OffsiteRecord *record,

@@ -96,5 +96,7 @@ bool sr_backup_watch_look(struct sr_backup_watch *watch, const Strongroom__Offsi
  * after revision @since. */
 uint64_t sr_backup_audit_since(const Strongroom__OffsiteRecord *record, const char *target,
                                int64_t since);
+/* How many backups the present archive secret has sealed, at the targets that @record knows. */
+uint64_t sr_backup_secret_uses(const Strongroom__OffsiteRecord *record);
 
 #endif

@@ -358,6 +358,10 @@ static enum sr_api_error change_draft(struct sr_cluster_draft *draft,
         return sr_cluster_raise(draft, change->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
         return sr_cluster_clear(draft, change->clear);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
+        draft->changed = draft->record.restarting != change->restarting;
+        draft->record.restarting = change->restarting;
+        return SR_API_NONE;
     default:
         return SR_API_NONE; /* a Check changes nothing here */
     }

@@ -160,6 +160,9 @@ static bool needs_trust(const Strongroom__ClusterRecord *record)
 /* The feature level that a node needs for @change. */
 static unsigned level_of(const Strongroom__ClusterChange *change)
 {
+    if (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING) {
+        return SR_FEATURE_LEVEL_AUDIT;
+    }
     bool trusts = (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
                    needs_trust(change->init)) ||
                   change->keep_leaving ||

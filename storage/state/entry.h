@@ -16,4 +16,10 @@
 int sr_entry_apply(struct sr_store *store, uint64_t index, const struct sr_raftlog_entry *entry,
                    const struct sr_outcome_sink *sink, struct sr_err *err);
 
+/* For a store without threads: apply the entries of @log that it lacks, up to @last, and flush
+ * whenever a memtable is full. With @durably, flush the rest, too. Also the errors of
+ * sr_raftlog_read and sr_store_flush. */
+int sr_entries_replay(struct sr_store *store, struct sr_raftlog *log, uint64_t last, bool durably,
+                      struct sr_err *err);
+
 #endif

@@ -640,10 +640,10 @@ static void what_is_staged_is_read_back(void **state)
     finish(writer);
     fixture_open(&target);
     const struct sr_snapshot_chunk *last = &stream->chunks[stream->count - 1];
-    fixture_ok(sr_snapshot_verify(target.store, last->content, &err), &err);
+    fixture_ok(sr_snapshot_verify(target.store, last->content, NULL, NULL, &err), &err);
     (void)apply(&target, put_text("k", "v"));
     fixture_flush(&target);
-    assert_int_equal(sr_snapshot_verify(target.store, last->content, &err), SR_CORRUPT);
+    assert_int_equal(sr_snapshot_verify(target.store, last->content, NULL, NULL, &err), SR_CORRUPT);
     fixture_close(&target);
     stream_free(stream);
 }

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * How old the keys are, and how far their change is.
+ */
+#include <stdio.h>
+
+#include "node/admin/exposition.h"
+#include "node/admin/metrics_page.h"
+
+struct numbers {
+    struct sr_gauge created_s;
+    struct sr_gauge overdue;
+    struct sr_gauge uses;
+    char labels[24];
+};
+
+static const struct sr_family families[] = {
+    SR_FAMILY(GAUGE, struct numbers, created_s, "key_created_timestamp_seconds",
+              "Since when the active key is in use; 0: not known."),
+    SR_FAMILY(
+        GAUGE, struct numbers, overdue, "key_overdue",
+        "Whether the active key is older than its limit, or a former data key is still there."),
+    SR_FAMILY(GAUGE, struct numbers, uses, "key_uses",
+              "Records and log frames, or backups, that the active key has sealed."),
+};
+
+void sr_key_metrics(const struct sr_admin_options *node, struct sr_buf *page)
+{
+    struct numbers numbers[SR_KEY_KINDS] = {0};
+    struct sr_series series[SR_KEY_KINDS];
+    size_t count = 0;
+    unsigned percent = 100;
+    if (node->keys == NULL) {
+        return;
+    }
+    struct sr_key_list *list = node->keys(node->arg);
+    for (const struct sr_key_info *key = list->keys; key < list->keys + list->count; key++) {
+        struct numbers *own = &numbers[key->kind];
+        if (key->state == NULL && key->kind != SR_RECOVERY_KEY) {
+            sr_gauge_set(&own->created_s, (int64_t)(key->created_ms / 1000));
+            sr_gauge_set(&own->overdue, key->due_ms != 0 && key->due_ms < sr_clock_wall_ms());
+            sr_gauge_set(&own->uses, (int64_t)key->uses);
+            (void)snprintf(own->labels, sizeof(own->labels), "kind=\"%s\"",
+                           sr_key_kind_name(key->kind));
+            series[count++] = (struct sr_series){own, own->labels};
+        } else if (key->kind == SR_DATA_KEY) {
+            sr_gauge_set(&own->overdue, 1);
+            percent = key->percent;
+        }
+    }
+    sr_free(list);
+    sr_exposition_families(page, families, sizeof(families) / sizeof(families[0]), series, count);
+    sr_exposition_header(page, "key_reseal_ratio",
+                         "How much of the state is copied under the active data key.",
+                         SR_FAMILY_GAUGE);
+    sr_exposition_real(page, "key_reseal_ratio", "", percent / 100.0);
+}

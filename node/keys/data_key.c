@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The life of a data key:
+ *
+ *   active ─► resealing ─► waiting for the turn ─► (new start) ─► retiring ─► destroyed
+ *
+ * Nothing records the step. The keyring, the state and the log each say which keys they have or
+ * need, and the next step follows from that.
+ */
+#include "node/keys/internal.h"
+
+#define AWAY_MS_MAX ((uint64_t)10 * 60 * 1000)
+
+static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
+                          const char *actor, struct sr_err *err)
+{
+    struct sr_keks *keks = NULL;
+    int status = sr_rotation_get_keks(rotation, &keks, err);
+    status = status == SR_OK ? sr_rotation_write(rotation, keks, change, actor, err) : status;
+    sr_keks_free(keks);
+    return status;
+}
+
+int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    int status = sr_rotation_check_level(rotation, err);
+    /* The next frame will begin a segment, and should not wait for one. */
+    status = status == SR_OK ? sr_raftlog_prepare(rotation->options.log, err) : status;
+    status = status == SR_OK ? change_keyring(rotation, SR_KEYRING_ROTATE, actor, err) : status;
+    if (status == SR_OK) {
+        sr_uses_set(rotation, 0);
+    }
+    return status;
+}
+
+static bool is_current(const struct sr_rotation *rotation, const struct sr_store *store)
+{
+    return store != NULL &&
+           sr_store_oldest_key(store) == sr_keyring_active_id(rotation->options.dir->keyring);
+}
+
+/* ---- The state ---- */
+
+/* The node stops only if the source gives what it needs to start again. */
+static int reseal_state(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_reseal *reseal = &rotation->reseal;
+    int status = SR_OK;
+    if (sr_store_durable_index(reseal->store) == 0) {
+        return SR_OK; /* there is nothing to copy before the first flush */
+    }
+    if (!is_current(rotation, reseal->copy)) {
+        status = sr_reseal_discard(reseal, err);
+        status = status == SR_OK ? sr_rotation_check_source(rotation, err) : status;
+        status = status == SR_OK ? sr_reseal_copy(reseal, rotation->config, err) : status;
+    }
+    status = status == SR_OK ? sr_reseal_follow(reseal, err) : status;
+    status = status == SR_OK ? sr_turn_ask(rotation, false, err) : status;
+    status = status == SR_OK ? sr_rotation_check_source(rotation, err) : status;
+    status = status == SR_OK ? sr_turn_ask(rotation, true, err) : status;
+    if (status == SR_OK) {
+        rotation->is_resealed = true;
+        rotation->options.on_resealed(rotation->options.arg);
+    } else if (status != SR_AGAIN && status != SR_CLOSED) {
+        struct sr_err ignored; /* the next attempt meets it again */
+        (void)sr_reseal_discard(reseal, &ignored);
+    }
+    return status;
+}
+
+/* ---- The log ---- */
+
+/* Whether a member is away for a moment, and would need a snapshot if the log forgot now. */
+static bool is_anybody_behind(const struct sr_rotation *rotation)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (!progress[i].up && progress[i].role != SR_ROLE_NONE) {
+            return sr_rotation_now_ms() - rotation->started_ms < AWAY_MS_MAX;
+        }
+    }
+    return count == 0;
+}
+
+static void forget_log(struct sr_rotation *rotation)
+{
+    if (!is_anybody_behind(rotation) &&
+        sr_consensus_forget(rotation->options.consensus, rotation->forget_index)) {
+        rotation->forget_index =
+            sr_store_applied_index(rotation->options.store); /* it was not enough */
+    }
+}
+
+static int retire(struct sr_rotation *rotation, struct sr_err *err)
+{
+    int status = sr_reseal_discard(&rotation->reseal, err);
+    pthread_mutex_lock(&rotation->changing);
+    if (status == SR_OK && is_current(rotation, rotation->options.store)) {
+        status = sr_raftlog_reseal(rotation->options.log, err);
+        if (status == SR_AGAIN) {
+            forget_log(rotation);
+            status = SR_OK;
+        } else if (status == SR_OK) {
+            status = change_keyring(rotation, SR_KEYRING_DESTROY, rotation->config->name, err);
+        }
+    }
+    pthread_mutex_unlock(&rotation->changing);
+    return status;
+}
+
+int sr_data_key_step(struct sr_rotation *rotation, struct sr_err *err)
+{
+    return is_current(rotation, rotation->options.store) ? retire(rotation, err)
+                                                         : reseal_state(rotation, err);
+}

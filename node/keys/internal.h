@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The inside of struct sr_rotation, and what its files call of each other.
+ */
+#ifndef SR_NODE_KEYS_INTERNAL_H
+#define SR_NODE_KEYS_INTERNAL_H
+
+#include "node/keys/reseal.h"
+#include "node/keys/rotation.h"
+
+struct sr_rotation {
+    struct sr_rotation_options options;
+    const struct sr_config *_Atomic config;
+    pthread_t thread;
+    atomic_bool stop;
+    uint64_t started_ms;
+    pthread_mutex_t changing;     /* held while a key changes, which may take long */
+    _Atomic uint64_t uses_offset; /* see uses.c */
+
+    pthread_mutex_t mutex; /* guards the next three */
+    struct sr_err obstacles[SR_KEY_KINDS];
+    struct sr_key_info recovery[SR_RECOVERY_KEYS_MAX];
+    size_t recovery_count;
+
+    /* The thread's own. */
+    struct sr_reseal reseal;
+    bool is_resealed;       /* and the node was told */
+    uint64_t forget_index;  /* former keys have sealed the log up to here, or further */
+    uint64_t turn_epoch;    /* of the cluster record, when it was last looked at */
+    uint64_t turn_since_ms; /* since when it has that epoch */
+    uint64_t uses_saved;
+};
+
+static inline uint64_t sr_rotation_now_ms(void)
+{
+    return sr_clock_monotonic_ns() / 1000000u;
+}
+
+/* rotation.c */
+/* Ask the source for the master keys. SR_KEY: also if none of them wraps the keyring. Free @ret in
+ * any case. This and the next need `changing`. */
+int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err);
+int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
+                      enum sr_keyring_change change, const char *actor, struct sr_err *err);
+/* Fails as sr_rotation_get_keks. Takes `changing`. */
+int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err);
+/* SR_REFUSED: the cluster's feature level is too low for new keys. */
+int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err);
+/* The outcome of a proposal as SR_OK or SR_AGAIN. */
+int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err);
+
+/* key_list.c: whether the active key of @kind is too old, or was used too often. */
+bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind);
+
+/* data_key.c */
+int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
+/* Take the next step towards the end of the former data keys. SR_AGAIN: it waits for others. */
+int sr_data_key_step(struct sr_rotation *rotation, struct sr_err *err);
+
+/* archive_secret.c */
+int sr_archive_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
+/* Tell the catalogue how old its secret is, unless it knows. */
+int sr_archive_secret_date(struct sr_rotation *rotation, struct sr_err *err);
+
+/* turn.c */
+/* SR_AGAIN: the cluster cannot spare this node now. Otherwise, with @take, the turn is ours. */
+int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err);
+/* Give up our turn, if we have it and serve again. */
+void sr_turn_end(struct sr_rotation *rotation);
+
+/* uses.c: of the active data key. Saving needs `changing`. */
+uint64_t sr_uses_count(const struct sr_rotation *rotation);
+void sr_uses_set(struct sr_rotation *rotation, uint64_t uses);
+void sr_uses_load(struct sr_rotation *rotation);
+void sr_uses_save(struct sr_rotation *rotation);
+
+#endif

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists the keys, and says when each is due.
+ */
+#include "node/keys/key_list.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "node/keys/internal.h"
+#include "storage/state/backups.h"
+
+/* @limit, less up to a tenth. Members that began together are not due together. */
+static uint64_t spread(const struct sr_rotation *rotation, uint64_t limit)
+{
+    return limit - limit * (rotation->options.dir->member_id % 1000) / 10000;
+}
+
+static uint64_t due_at(uint64_t created_ms, uint64_t age_ms)
+{
+    return created_ms == 0 || age_ms == 0 ? 0 : created_ms + age_ms;
+}
+
+static struct sr_key_info *add_key(struct sr_key_list *list, enum sr_key_kind kind,
+                                   const char *source, const struct sr_key_facts *facts)
+{
+    struct sr_key_info *key = &list->keys[list->count++];
+    *key = (struct sr_key_info){
+        .kind = kind, .source = source, .id = facts->id, .created_ms = facts->since_ms};
+    memcpy(key->fingerprint, facts->check, sizeof(facts->check));
+    return key;
+}
+
+static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
+{
+    const struct sr_config *config = rotation->config;
+    struct sr_kek_source source = sr_config_kek(config);
+    struct sr_keyring_facts facts;
+    sr_keyring_facts(rotation->options.dir->keyring, &facts);
+    struct sr_key_info *key = add_key(list, SR_MASTER_KEY, sr_kek_setting(&source), &facts.kek);
+    key->due_ms = due_at(key->created_ms, config->keys.master_age_ms);
+    key->obstacle = list->obstacles[SR_MASTER_KEY].text;
+
+    key = add_key(list, SR_DATA_KEY, "keyring", &facts.deks[facts.count - 1]);
+    key->due_ms = due_at(key->created_ms, spread(rotation, config->keys.data_age_ms));
+    key->uses = sr_uses_count(rotation);
+    bool is_resealed = sr_store_oldest_key(rotation->options.store) == key->id;
+    for (size_t i = facts.count - 1; i-- > 0;) {
+        key = add_key(list, SR_DATA_KEY, "keyring", &facts.deks[i]);
+        key->percent = is_resealed ? 100 : atomic_load(&rotation->reseal.percent);
+        key->state = is_resealed ? "retiring" : key->percent == 100 ? "waiting" : "resealing";
+    }
+    key->obstacle = list->obstacles[SR_DATA_KEY].text;
+}
+
+static void list_archive(struct sr_rotation *rotation, struct sr_key_list *list)
+{
+    Strongroom__OffsiteRecord *record = NULL;
+    if (sr_store_backups(rotation->options.store, &record, NULL) == SR_OK && record->epoch > 0) {
+        struct sr_key_info *key = add_key(list, SR_ARCHIVE_KEY, "cluster",
+                                          &(struct sr_key_facts){.since_ms = record->secret_ms});
+        sr_fingerprint(record->public_key.data, key->fingerprint);
+        key->due_ms = due_at(key->created_ms, rotation->config->keys.archive_age_ms);
+        key->uses = sr_backup_secret_uses(record);
+        key->obstacle = list->obstacles[SR_ARCHIVE_KEY].text;
+        for (size_t i = record->n_former; i-- > 0;) {
+            key = add_key(list, SR_ARCHIVE_KEY, "cluster", &(struct sr_key_facts){0});
+            key->state = "former";
+            sr_fingerprint(record->former[i]->public_key.data, key->fingerprint);
+        }
+    }
+    strongroom__offsite_record__free_unpacked(record, NULL);
+}
+
+struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation)
+{
+    struct sr_key_list *list = sr_zalloc(sizeof(*list));
+    list->node = rotation->config->name;
+    list_keyring(rotation, list);
+    list_archive(rotation, list);
+    pthread_mutex_lock(&rotation->mutex);
+    memcpy(list->obstacles, rotation->obstacles, sizeof(list->obstacles));
+    for (size_t i = 0; i < rotation->recovery_count; i++) {
+        list->keys[list->count++] = rotation->recovery[i];
+    }
+    pthread_mutex_unlock(&rotation->mutex);
+    return list;
+}
+
+bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
+{
+    const struct sr_config *config = rotation->config;
+    uint64_t uses_max =
+        kind == SR_DATA_KEY ? spread(rotation, config->keys.data_uses) : config->keys.archive_uses;
+    struct sr_key_list *list = sr_alloc(sizeof(*list));
+    bool is_due = false;
+    list->count = 0;
+    (kind == SR_ARCHIVE_KEY ? list_archive : list_keyring)(rotation, list);
+    for (const struct sr_key_info *key = list->keys; key < list->keys + list->count; key++) {
+        is_due |= key->kind == kind && ((key->due_ms != 0 && key->due_ms <= sr_clock_wall_ms()) ||
+                                        (uses_max != 0 && key->uses >= uses_max));
+    }
+    sr_free(list);
+    return is_due;
+}
+
+void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config *config)
+{
+    struct sr_key_info keys[SR_RECOVERY_KEYS_MAX] = {0};
+    size_t count = config->offsite == NULL ? 0 : config->offsite->recovery_keys_count;
+    for (size_t i = 0; i < count; i++) {
+        struct sr_recovery_public key;
+        struct sr_err err;
+        keys[i].kind = SR_RECOVERY_KEY;
+        keys[i].source = config->offsite->recovery_keys[i];
+        if (sr_recovery_public_read(keys[i].source, &key, &err) == SR_OK) {
+            (void)snprintf(keys[i].fingerprint, sizeof(keys[i].fingerprint), "%016" PRIx64,
+                           sr_get_u64(key.id));
+        }
+    }
+    pthread_mutex_lock(&rotation->mutex);
+    memcpy(rotation->recovery, keys, sizeof(keys));
+    rotation->recovery_count = count;
+    pthread_mutex_unlock(&rotation->mutex);
+    rotation->config = config;
+}

@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The snapshot is copied on a thread of low priority, at a limited rate. Following the log has
+ * neither limit, since it must be faster than the cluster writes.
+ */
+#include "node/keys/reseal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/background.h"
+#include "base/file.h"
+#include "base/rate_limit.h"
+#include "base/thread.h"
+#include "base/tree.h"
+#include "node/datadir/install.h"
+#include "storage/snapshot/snapshot.h"
+#include "storage/state/entry.h"
+
+#define PATH_BYTES (PATH_MAX + 16)
+#define MS_NS      UINT64_C(1000000)
+/* So many entries are applied at a time. A copy that lacks fewer is close behind. */
+#define SLICE_ENTRIES 64
+/* A reader's time is limited. A copy is fast enough to need at most half of it. */
+#define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
+
+static const char *path_of(const struct sr_reseal *reseal, const char *below, char out[PATH_BYTES])
+{
+    (void)snprintf(out, PATH_BYTES, "%s/reseal%s", reseal->dir->path, below);
+    return out;
+}
+
+static int exchange(const char *one, const char *other, struct sr_err *err)
+{
+    return renameat2(AT_FDCWD, one, AT_FDCWD, other, RENAME_EXCHANGE) == 0
+               ? SR_OK
+               : sr_err_errno(err, SR_IO, errno, "exchange %s and %s (RENAME_EXCHANGE)", one,
+                              other);
+}
+
+/* Make DIR/reseal/state, and find out now whether it can take the place of the state. */
+static int make_place(const struct sr_reseal *reseal, struct sr_err *err)
+{
+    char top[PATH_BYTES];
+    char state[PATH_BYTES];
+    char probe[PATH_BYTES];
+    struct stat ours;
+    struct stat theirs;
+    if (mkdir(path_of(reseal, "", top), 0700) != 0 ||
+        mkdir(path_of(reseal, "/state", state), 0700) != 0 ||
+        mkdir(path_of(reseal, "/probe", probe), 0700) != 0 || stat(top, &ours) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "create %s", top);
+    }
+    if (lstat(reseal->dir->state_path, &theirs) != 0 || !S_ISDIR(theirs.st_mode) ||
+        theirs.st_dev != ours.st_dev) {
+        return sr_err_set(err, SR_REFUSED, "%s is a link or a mount point, and cannot be replaced",
+                          reseal->dir->state_path);
+    }
+    return exchange(state, probe, err);
+}
+
+/* ---- The snapshot ---- */
+
+struct copying {
+    struct sr_reseal *reseal;
+    struct sr_snapshot_writer_options options;
+    struct sr_rate rate;
+    uint64_t total; /* about how many bytes the snapshot has */
+    uint64_t done;  /* copied, and read back */
+    int status;
+    struct sr_err *err;
+};
+
+static bool pace(void *arg, size_t bytes)
+{
+    struct copying *copying = arg;
+    copying->done += bytes;
+    uint64_t percent = copying->done * 50 / (copying->total + 1);
+    atomic_store(&copying->reseal->percent, percent < 99 ? (unsigned)percent : 99);
+    return sr_rate_wait(&copying->rate, bytes, copying->reseal->stop);
+}
+
+static int copy_chunks(struct copying *copying, struct sr_snapshot_writer *writer,
+                       struct sr_err *err)
+{
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_chunk chunk = {0};
+    int status = sr_snapshot_reader_open(copying->reseal->store, &reader, err);
+    while (status == SR_OK && !chunk.last) {
+        status = sr_snapshot_reader_next(reader, &chunk, err);
+        if (status == SR_LIMIT) {
+            status = sr_clock_sleep(100, copying->reseal->stop) ? SR_OK : status;
+        } else if (status == SR_OK) {
+            status = pace(copying, chunk.data.size) ? sr_snapshot_writer_put(writer, &chunk, err)
+                                                    : sr_err_set(err, SR_CLOSED, "the node stops");
+        }
+    }
+    sr_snapshot_reader_close(reader);
+    copying->total = copying->done;
+    return status;
+}
+
+static void *copy_main(void *arg)
+{
+    struct copying *copying = arg;
+    struct sr_snapshot_writer *writer = NULL;
+    pthread_setname_np(pthread_self(), "sr-reseal");
+    sr_background_thread();
+    int status = sr_snapshot_writer_open(&copying->options, &writer, copying->err);
+    status = status == SR_OK ? copy_chunks(copying, writer, copying->err) : status;
+    copying->status = status == SR_OK ? sr_snapshot_writer_finish(writer, copying->err) : status;
+    sr_snapshot_writer_close(writer);
+    return NULL;
+}
+
+static int copy_snapshot(struct sr_reseal *reseal, const struct sr_store_options *store,
+                         uint64_t bytes, uint64_t bytes_per_second, struct sr_err *err)
+{
+    struct copying copying = {.reseal = reseal, .total = bytes, .err = err};
+    copying.options = (struct sr_snapshot_writer_options){
+        .dir = store->dir,
+        .keyring = store->keyring,
+        .cluster_id = store->cluster_id,
+        .member_id = store->member_id,
+        .map_bytes = store->map_bytes,
+        .disk_reserve_bytes = store->disk_reserve_bytes,
+        .pace = pace,
+        .arg = &copying,
+    };
+    uint64_t least = bytes / COPY_SECONDS_MAX;
+    sr_rate_init(&copying.rate, bytes_per_second > least ? bytes_per_second : least,
+                 sr_clock_monotonic_ns());
+    pthread_t thread;
+    int number = sr_thread_start(&thread, copy_main, &copying);
+    if (number == 0) {
+        pthread_join(thread, NULL);
+    }
+    sr_rate_close(&copying.rate);
+    return number == 0 ? copying.status : sr_err_errno(err, SR_AGAIN, number, "start a thread");
+}
+
+int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    struct sr_store_options options = {
+        .dir = path_of(reseal, "/state", path),
+        .keyring = reseal->dir->keyring,
+        .cluster_id = reseal->dir->cluster_id,
+        .member_id = reseal->dir->member_id,
+        .must_exist = true,
+        .map_bytes = config->storage.map_bytes,
+        .memtable_entries_max = config->storage.memtable_entries,
+        .memtable_bytes_max = config->storage.memtable_bytes,
+        .index_buffer_entries_max = config->storage.unindexed_entries,
+        /* The copy gives up before the node has to refuse writes. */
+        .disk_reserve_bytes = 2 * config->storage.disk_reserve_bytes,
+        .check_bytes_max = 1, /* the writer has checked all of it */
+    };
+    const struct sr_store_metrics *metrics = sr_store_metrics(reseal->store);
+    uint64_t bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
+    uint64_t room = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
+    uint64_t needed = bytes + bytes / 4 + options.disk_reserve_bytes;
+    if (room < needed) {
+        return sr_err_set(err, SR_NO_SPACE,
+                          "a copy of the state needs %" PRIu64
+                          " MiB of free disk, and there are %" PRIu64,
+                          needed >> 20, room >> 20);
+    }
+    sr_consensus_hold(reseal->consensus, sr_store_durable_index(reseal->store) + 1);
+    int status = make_place(reseal, err);
+    if (status == SR_OK) {
+        status = copy_snapshot(reseal, &options, bytes, config->keys.reseal_bytes_per_second, err);
+    }
+    return status == SR_OK ? sr_store_open(&options, &reseal->copy, err) : status;
+}
+
+/* ---- The log ---- */
+
+int sr_reseal_follow(struct sr_reseal *reseal, struct sr_err *err)
+{
+    uint64_t until_ns = sr_clock_monotonic_ns() + SR_SNAPSHOT_PIN_MS_MAX * MS_NS;
+    while (!atomic_load(reseal->stop)) {
+        uint64_t now_ns = sr_clock_monotonic_ns();
+        uint64_t applied = sr_store_applied_index(reseal->store);
+        uint64_t last = sr_store_applied_index(reseal->copy) + SLICE_ENTRIES;
+        bool durably = now_ns - reseal->flushed_ns > SR_FLUSH_INTERVAL_MS * MS_NS;
+        int status = sr_entries_replay(reseal->copy, reseal->log, last < applied ? last : applied,
+                                       durably, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        reseal->flushed_ns = durably ? sr_clock_monotonic_ns() : reseal->flushed_ns;
+        sr_consensus_hold(reseal->consensus, sr_store_durable_index(reseal->copy) + 1);
+        if (!sr_store_has_space(reseal->copy)) {
+            return sr_err_set(err, SR_NO_SPACE, "the disk has no room for the copy of the state");
+        }
+        if (last >= applied) {
+            atomic_store(&reseal->percent, 100);
+            return SR_OK;
+        }
+        if (now_ns > until_ns) {
+            return sr_err_set(err, SR_TIMEOUT, "clients write faster than the copy can follow");
+        }
+    }
+    return sr_err_set(err, SR_CLOSED, "the node stops");
+}
+
+/* ---- The end ---- */
+
+static void close_copy(struct sr_reseal *reseal)
+{
+    sr_store_close(reseal->copy);
+    reseal->copy = NULL;
+}
+
+int sr_reseal_discard(struct sr_reseal *reseal, struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    int status = SR_OK;
+    close_copy(reseal);
+    atomic_store(&reseal->percent, 0);
+    if (access(path_of(reseal, "", path), F_OK) == 0) {
+        /* It may hold what the log is asked to forget. And an exchange must be durable before the
+         * old state goes. */
+        sr_consensus_hold(reseal->consensus, 1);
+        status = sr_file_sync_dir(reseal->dir->path, err);
+        status = status == SR_OK ? sr_copy_remove_slowly(path, reseal->stop, err) : status;
+    }
+    sr_consensus_hold(reseal->consensus, 0);
+    return status;
+}
+
+static int compare(struct sr_reseal *reseal, struct sr_err *err)
+{
+    uint8_t hashes[2][32];
+    int64_t revisions[2];
+    uint64_t indexes[2];
+    sr_store_state_hash(reseal->store, hashes[0], &revisions[0], &indexes[0]);
+    sr_store_state_hash(reseal->copy, hashes[1], &revisions[1], &indexes[1]);
+    return indexes[0] == indexes[1] && revisions[0] == revisions[1] &&
+                   memcmp(hashes[0], hashes[1], sizeof(hashes[0])) == 0
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "the copy differs from the state at entry %" PRIu64,
+                            indexes[0]);
+}
+
+int sr_reseal_adopt(struct sr_reseal *reseal, struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    path_of(reseal, "/state", path);
+    int status = sr_entries_replay(reseal->copy, reseal->log, sr_store_applied_index(reseal->store),
+                                   true, err);
+    status = status == SR_OK ? compare(reseal, err) : status;
+    close_copy(reseal);
+    /* What is left of a member's snapshot may need the old key. */
+    status = status == SR_OK ? sr_incoming_discard(reseal->dir, err) : status;
+    status = status == SR_OK ? sr_file_sync_dir(path, err) : status;
+    status = status == SR_OK ? exchange(path, reseal->dir->state_path, err) : status;
+    status = status == SR_OK ? sr_file_sync_parent(path, err) : status;
+    return status == SR_OK ? sr_file_sync_dir(reseal->dir->path, err) : status;
+}

@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The thread that looks after the keys, and the changes of the keyring. Each of them asks the
+ * source for the master key anew.
+ */
+#include "node/keys/rotation.h"
+
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/thread.h"
+#include "node/keys/internal.h"
+#include "proto/level.h"
+
+#define ROUND_MS  250
+#define SECOND_MS UINT64_C(1000)
+#define MINUTE_MS (60 * SECOND_MS)
+/* The pause after a failure doubles up to this. */
+#define PAUSE_MS_MAX (60 * MINUTE_MS)
+
+/* It outlives the start that follows it. Otherwise the node would start anew again and again. */
+static struct sr_err adoption_failure;
+
+int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err)
+{
+    return sr_controller_feature_level(rotation->options.controller) >= SR_FEATURE_LEVEL_AUDIT
+               ? SR_OK
+               : sr_err_set(err, SR_REFUSED, "not all members are known to be at feature level %d",
+                            SR_FEATURE_LEVEL_AUDIT);
+}
+
+int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err)
+{
+    return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
+}
+
+/* Note what keeps keys of @kind from changing, and log it once. */
+static void set_obstacle(struct sr_rotation *rotation, enum sr_key_kind kind, int status,
+                         const struct sr_err *err)
+{
+    pthread_mutex_lock(&rotation->mutex);
+    bool is_new = status != SR_OK && strcmp(rotation->obstacles[kind].text, err->text) != 0;
+    rotation->obstacles[kind] = status == SR_OK ? (struct sr_err){0} : *err;
+    pthread_mutex_unlock(&rotation->mutex);
+    if (is_new && !atomic_load(&rotation->stop)) {
+        sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "keys", "a change of keys waits",
+               "kind=%s reason=\"%s\"", sr_key_kind_name(kind), err->text);
+    }
+}
+
+/* ---- The keyring ---- */
+
+static int ask_source(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
+{
+    struct sr_kek_source source = sr_config_kek(rotation->config);
+    return sr_keks_get(&source, &rotation->stop, ret, err);
+}
+
+int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
+{
+    size_t position = 0;
+    int status = ask_source(rotation, ret, err);
+    return status == SR_OK
+               ? sr_keyring_find_kek(rotation->options.dir->keyring, *ret, &position, err)
+               : status;
+}
+
+int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_keks *keks = NULL;
+    pthread_mutex_lock(&rotation->changing);
+    int status = sr_rotation_get_keks(rotation, &keks, err);
+    pthread_mutex_unlock(&rotation->changing);
+    sr_keks_free(keks);
+    return status;
+}
+
+int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
+                      enum sr_keyring_change change, const char *actor, struct sr_err *err)
+{
+    static const char *const done[] = {[SR_KEYRING_REWRAP] = "a new master key wraps the keyring",
+                                       [SR_KEYRING_ROTATE] = "a new data key seals",
+                                       [SR_KEYRING_DESTROY] = "former data keys are destroyed"};
+    const struct sr_datadir *dir = rotation->options.dir;
+    struct sr_keyring_facts facts;
+    char path[PATH_MAX + 16];
+    (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
+    int status = sr_keyring_change(dir->keyring, path, keks, change, err);
+    if (status == SR_OK) {
+        sr_keyring_facts(dir->keyring, &facts);
+        sr_log(SR_LOG_INFO, "keys", done[change], "actor=\"%s\" master=%s data=%u", actor,
+               facts.kek.check, sr_keyring_active_id(dir->keyring));
+    }
+    return status;
+}
+
+/* A source that makes a key each time would lock the node out. So it is asked twice. */
+static int rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    struct sr_keks *keks = NULL;
+    struct sr_keks *again = NULL;
+    size_t position = 0;
+    int status = ask_source(rotation, &keks, err);
+    if (status == SR_OK &&
+        (sr_keyring_find_kek(rotation->options.dir->keyring, keks, &position, err) != SR_OK ||
+         position > 0)) {
+        status = ask_source(rotation, &again, err);
+        if (status == SR_OK) {
+            status = CRYPTO_memcmp(keks->keys[0], again->keys[0], SR_KEY_BYTES) == 0
+                         ? sr_rotation_write(rotation, keks, SR_KEYRING_REWRAP, actor, err)
+                         : sr_err_set(err, SR_KEY, "the source gives another master key each time");
+        }
+    }
+    sr_keks_free(keks);
+    sr_keks_free(again);
+    return status;
+}
+
+int sr_rotation_change(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
+                       struct sr_err *err)
+{
+    sr_check(kind <= SR_ARCHIVE_KEY);
+    pthread_mutex_lock(&rotation->changing);
+    int status = atomic_load(&rotation->stop) ? sr_rotation_outcome(SR_API_STOPPED, err)
+                 : kind == SR_MASTER_KEY      ? rewrap(rotation, actor, err)
+                 : kind == SR_DATA_KEY        ? sr_data_key_rotate(rotation, actor, err)
+                                              : sr_archive_secret_rotate(rotation, actor, err);
+    pthread_mutex_unlock(&rotation->changing);
+    if (status == SR_OK) {
+        set_obstacle(rotation, kind, status, err);
+    }
+    return status;
+}
+
+/* ---- The thread ---- */
+
+static int change_if_due(struct sr_rotation *rotation, enum sr_key_kind kind, struct sr_err *err)
+{
+    return sr_rotation_is_due(rotation, kind)
+               ? sr_rotation_change(rotation, kind, rotation->config->name, err)
+               : SR_OK;
+}
+
+/* Without being asked, a node takes a new master key only from a source that has its present one,
+ * too. Any other may be a mistake. */
+static int tend_master(struct sr_rotation *rotation, struct sr_err *err)
+{
+    if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {
+        return SR_OK;
+    }
+    int status = sr_rotation_check_source(rotation, err);
+    status = status == SR_OK ? change_if_due(rotation, SR_MASTER_KEY, err) : status;
+    return status == SR_OK && sr_rotation_is_due(rotation, SR_MASTER_KEY)
+               ? sr_err_set(err, SR_NOT_FOUND, "it is overdue, and its source gives no new one")
+               : status;
+}
+
+static int tend_data(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_keyring_facts facts;
+    sr_keyring_facts(rotation->options.dir->keyring, &facts);
+    return facts.count > 1 ? sr_data_key_step(rotation, err)
+                           : change_if_due(rotation, SR_DATA_KEY, err);
+}
+
+static int tend_archive(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(rotation->options.consensus, &info);
+    if (!info.is_leader || sr_rotation_check_level(rotation, err) != SR_OK) {
+        return SR_OK;
+    }
+    int status = sr_archive_secret_date(rotation, err);
+    return status == SR_OK ? change_if_due(rotation, SR_ARCHIVE_KEY, err) : status;
+}
+
+/* What is done again and again for one kind of key. */
+struct duty {
+    int (*tend)(struct sr_rotation *rotation, struct sr_err *err);
+    uint64_t every_ms;
+    uint64_t pause_ms;
+    uint64_t done_ms;
+};
+
+static void do_duty(struct sr_rotation *rotation, enum sr_key_kind kind, struct duty *duty)
+{
+    struct sr_err err = {0};
+    pthread_mutex_lock(&rotation->mutex);
+    if (rotation->obstacles[kind].text[0] == 0) {
+        duty->pause_ms = duty->every_ms; /* also after a change on request */
+    }
+    pthread_mutex_unlock(&rotation->mutex);
+    if (sr_rotation_now_ms() - duty->done_ms < duty->pause_ms) {
+        return;
+    }
+    int status = duty->tend(rotation, &err);
+    set_obstacle(rotation, kind, status, &err);
+    uint64_t longer_ms = 2 * duty->pause_ms + SECOND_MS;
+    duty->pause_ms = status == SR_AGAIN         ? duty->every_ms
+                     : longer_ms < PAUSE_MS_MAX ? longer_ms
+                                                : PAUSE_MS_MAX;
+    duty->done_ms = sr_rotation_now_ms();
+}
+
+static void save_uses(struct sr_rotation *rotation)
+{
+    pthread_mutex_lock(&rotation->changing);
+    sr_uses_save(rotation);
+    pthread_mutex_unlock(&rotation->changing);
+}
+
+static void *rotation_main(void *arg)
+{
+    struct sr_rotation *rotation = arg;
+    struct duty duties[] = {[SR_MASTER_KEY] = {.tend = tend_master, .every_ms = SECOND_MS},
+                            [SR_DATA_KEY] = {.tend = tend_data,
+                                             .pause_ms = PAUSE_MS_MAX,
+                                             .done_ms = rotation->started_ms},
+                            [SR_ARCHIVE_KEY] = {.tend = tend_archive, .every_ms = SECOND_MS}};
+    uint64_t saved_ms = rotation->started_ms;
+    struct sr_err err;
+    (void)sr_reseal_discard(&rotation->reseal, &err); /* the next step meets an error again */
+    while (!rotation->is_resealed && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
+        sr_turn_end(rotation);
+        for (enum sr_key_kind kind = SR_MASTER_KEY; kind <= SR_ARCHIVE_KEY; kind++) {
+            do_duty(rotation, kind, &duties[kind]);
+        }
+        if (sr_rotation_now_ms() - saved_ms > MINUTE_MS) {
+            saved_ms = sr_rotation_now_ms();
+            save_uses(rotation);
+        }
+    }
+    while (rotation->is_resealed && sr_reseal_follow(&rotation->reseal, &err) == SR_OK) {
+        (void)sr_clock_sleep(ROUND_MS, &rotation->stop); /* the clients drain */
+    }
+    return NULL;
+}
+
+struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
+                                      const struct sr_config *config)
+{
+    struct sr_rotation *rotation = sr_zalloc(sizeof(*rotation));
+    rotation->options = *options;
+    rotation->started_ms = sr_rotation_now_ms();
+    rotation->forget_index = sr_store_durable_index(options->store);
+    rotation->reseal = (struct sr_reseal){.dir = options->dir,
+                                          .store = options->store,
+                                          .log = options->log,
+                                          .consensus = options->consensus,
+                                          .stop = &rotation->stop};
+    pthread_mutex_init(&rotation->changing, NULL);
+    pthread_mutex_init(&rotation->mutex, NULL);
+    sr_rotation_configure(rotation, config);
+    rotation->obstacles[SR_DATA_KEY] = adoption_failure;
+    adoption_failure = (struct sr_err){0};
+    sr_uses_load(rotation);
+    sr_check(sr_thread_start(&rotation->thread, rotation_main, rotation) == 0);
+    pthread_setname_np(rotation->thread, "sr-keys");
+    return rotation;
+}
+
+void sr_rotation_stop(struct sr_rotation *rotation)
+{
+    if (rotation != NULL) {
+        atomic_store(&rotation->stop, true);
+        pthread_join(rotation->thread, NULL);
+        pthread_mutex_lock(&rotation->changing); /* a change on request may still run */
+        pthread_mutex_unlock(&rotation->changing);
+    }
+}
+
+void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
+{
+    struct sr_err err;
+    if (rotation == NULL) {
+        return;
+    }
+    if (is_healthy) {
+        save_uses(rotation);
+    }
+    if (is_healthy && rotation->is_resealed) {
+        if (sr_reseal_adopt(&rotation->reseal, &err) == SR_OK) {
+            sr_log(SR_LOG_INFO, "keys", "the resealed state is in place", "");
+        } else {
+            sr_log(SR_LOG_ERROR, "keys", "the resealed state is not taken", "reason=\"%s\"",
+                   err.text);
+            adoption_failure = err;
+        }
+    }
+    sr_store_close(rotation->reseal.copy);
+    pthread_mutex_destroy(&rotation->changing);
+    pthread_mutex_destroy(&rotation->mutex);
+    sr_free(rotation);
+}
