@@ -18,3 +18,5 @@ add_executable(strongroomd clock_check.c attend.c crash.c main.c node.c prefligh
 target_link_libraries(strongroomd PRIVATE
     sr_seal sr_backups sr_rotation sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)
 install(TARGETS strongroomd RUNTIME DESTINATION sbin)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/deploy/master-key DESTINATION ${CMAKE_INSTALL_DATADIR}/strongroom
+    USE_SOURCE_PERMISSIONS)

@@ -119,6 +119,8 @@ class Node:
         self.log_path = self.dir / "log"
         self.config_path = self.dir / "config.yaml"
         self.kek_path = self.dir / "kek"
+        self.kek = None  # a setting in place of kek_file
+        self.keys = None  # a section of the configuration
         self.process = None
         self.image = None  # these two: sections of the configuration
         self.offsite = None
@@ -142,7 +144,8 @@ class Node:
         return {
             "name": self.name,
             "data_dir": self.data_dir,
-            "kek_file": self.kek_path,
+            **(self.kek or {"kek_file": self.kek_path}),
+            **({"keys": self.keys} if self.keys else {}),
             "cluster": self.cluster_config(),
             "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "loops": 2,
                        **self.cluster.client},

@@ -51,7 +51,8 @@ class RetryingClient:
 class Load:
     """Writers and readers that go on until the end; every failure is kept."""
 
-    def __init__(self, nodes, writers=4, readers=2):
+    def __init__(self, nodes, writers=4, readers=2, pause_s=0):
+        self.pause_s = pause_s  # between two calls of a client
         self.nodes = nodes
         self.stopping = threading.Event()
         self.failures = []
@@ -77,7 +78,7 @@ class Load:
         client.current = number % len(self.nodes)
         value = 0
         key = f"load/{number}"
-        while not self.stopping.is_set():
+        while not self.stopping.wait(self.pause_s):
             value += 1
             try:
                 if writes:

@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Where a master key comes from, and how it changes."""
+
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+
+import pytest
+import search
+from cluster import PATIENCE_S, ROOT, free_port, wait_for
+from cryptography.exceptions import InvalidTag
+from rotation import change_master_key, keys
+
+EXAMPLES = ROOT / "deploy" / "master-key"
+SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
+soak = pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="STRONGROOM_SOAK is not set")
+
+
+def run(*words):
+    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def start_with(cluster, **setting):
+    node = cluster.nodes[0]
+    node.kek = setting
+    node.write_config()
+    cluster.start()
+    cluster.put("kept", "yes")
+    return node
+
+
+def crash(node):
+    node.kill()
+    node.cluster.start()
+    assert node.cluster.get("kept") == "yes"
+
+
+def write_keys(path, *lines):
+    path.unlink()
+    path.touch(mode=0o600)
+    path.write_text("".join(line.hex() + "\n" for line in lines))
+
+
+def test_the_runbook_with_a_crash_after_each_step(one_node):
+    node = start_with(one_node)
+    old = search.master_key(node)
+    before = search.data_keys(node, old)
+    with open(node.data_dir / "keyring", "rb") as former:
+        change_master_key(node, lambda _: crash(node))
+        assert set(former.read()) == {0}
+    crash(node)
+    assert search.data_keys(node) == before
+    with pytest.raises(InvalidTag):
+        search.data_keys(node, old)
+
+
+def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
+    node = one_node.nodes[0]
+    node.environment = {"CREDENTIALS_DIRECTORY": str(node.dir)}
+    start_with(one_node, kek_credential="kek")
+    stays = one_node.strongroom("key", "rewrap", check=False)
+    assert stays.returncode == 1 and "the master key stays" in stays.stderr and "restart" in stays.stderr
+    assert keys(one_node, "master")[0]["source"] == "kek_credential"
+    assert "systemd-run" in node.run_once("--check").stderr
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(node.dir))
+    assert node.run_once("--check").returncode == 0
+
+
+def test_a_command_that_misbehaves_changes_nothing(one_node):
+    script = one_node.dir / "source"
+    script.write_text(good := f"cat {one_node.nodes[0].kek_path}")
+    node = start_with(one_node, kek_command=f"sh {script}")
+    keyring = (node.data_dir / "keyring").read_bytes()
+    for text, reason in ((f"{good}; echo hunter2 >&2; exit 3", "exit code 3"), ("echo hunter2", "8 bytes"),
+                         ("true", "0 bytes"), ("yes", "too much"), (f"{good};" * 5, "up to 4 lines"),
+                         ("head -c 32 /dev/urandom", "another master key each time")):
+        script.write_text(text)
+        refused = one_node.strongroom("key", "rewrap", check=False)
+        checked = node.run_once("--check")
+        assert refused.returncode == 1 and reason in refused.stderr
+        assert checked.returncode == 2 and "kek_command" in checked.stderr
+        assert "hunter2" not in refused.stderr + checked.stderr + node.log()
+    wait_for(lambda: "could not start again" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
+             "a new data key to be refused")
+    assert (node.data_dir / "keyring").read_bytes() == keyring
+
+    script.write_text(good)
+    assert node.stop() == 0
+    one_node.strongroom("check", "--config", node.config_path)
+    survivor = node.data_dir.rename(node.dir / "survivor")
+    one_node.strongroom("recover", "--config", node.config_path, "--survivor", f"{survivor}=command:A=b {good}",
+                        "--i-know-they-are-gone")
+    one_node.start()
+    assert one_node.get("kept") == "yes"
+
+
+def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
+    one_node.nodes[0].keys = {"master_age_ms": 1}
+    node = start_with(one_node)
+    wait_for(lambda: "overdue" in keys(one_node, "master")[0]["obstacle"], "the key to be overdue")
+    write_keys(node.kek_path, new := os.urandom(32), search.master_key(node))
+    wait_for(lambda: "a new master key wraps" in node.log(), "the new key")
+    assert search.data_keys(node, new)
+
+
+# ---- The examples ----
+
+def serve_and_change(cluster, example, *words):
+    wrapped = cluster.dir / "wrapped"
+    wrapped.write_text(old := run(EXAMPLES / example, "new", *words))
+    node = start_with(cluster, kek_command=f"{EXAMPLES / example} open {wrapped}")
+    wrapped.write_text((new := run(EXAMPLES / example, "new", *words)) + old)
+    cluster.strongroom("key", "rewrap", "--timeout", "55")
+    wrapped.write_text(new)
+    crash(node)
+    wrapped.write_text(old)
+    assert "does not open" in node.run_once("--check").stderr
+    wrapped.write_text(new)
+    return node
+
+
+def need(*programs):
+    for program in programs:
+        if shutil.which(program) is None:
+            pytest.skip(f"{program} is not installed")
+
+
+def export(monkeypatch, **variables):
+    for name, value in variables.items():
+        monkeypatch.setenv(name, str(value))
+
+
+@contextlib.contextmanager
+def server(port, *words):
+    def listens():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
+    with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            wait_for(listens, words[0])
+            yield
+        finally:
+            process.kill()
+
+
+def test_pkcs11(one_node, tmp_path, monkeypatch):
+    need("softhsm2-util", "pkcs11-tool")
+    (tmp_path / "tokens").mkdir()
+    (tmp_path / "softhsm").write_text(f"directories.tokendir = {tmp_path}/tokens\n")
+    (tmp_path / "pin").write_text("123456\n")
+    export(monkeypatch, SOFTHSM2_CONF=tmp_path / "softhsm", PKCS11_MODULE=SOFTHSM,
+           PKCS11_PIN_FILE=tmp_path / "pin", PKCS11_HASH="SHA-1")
+    run(*"softhsm2-util --init-token --free --label strongroom --pin 123456 --so-pin 654321".split())
+    run(*f"pkcs11-tool --module {SOFTHSM} --pin 123456 --keypairgen --key-type rsa:2048 --id 01".split())
+    node = serve_and_change(one_node, "pkcs11")
+    (tmp_path / "pin").write_text("000000\n")
+    assert "exit code" in node.run_once("--check").stderr
+
+
+@soak
+def test_aws_kms(one_node, monkeypatch):
+    need("moto_server", "aws")
+    port = free_port()
+    export(monkeypatch, AWS_ENDPOINT_URL=f"http://127.0.0.1:{port}", AWS_DEFAULT_REGION="eu-west-2",
+           AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
+    with server(port, "moto_server", "-p", str(port)):
+        key = run(*"aws kms create-key --query KeyMetadata.KeyId --output text".split())
+        serve_and_change(one_node, "aws-kms", key.strip())
+
+
+@soak
+def test_vault_transit(one_node, tmp_path, monkeypatch):
+    vault = "bao" if shutil.which("bao") else "vault"
+    need(vault, "curl", "jq")
+    port = free_port()
+    (tmp_path / "token").write_text("root")
+    export(monkeypatch, VAULT_ADDR=f"http://127.0.0.1:{port}", VAULT_TOKEN="root", VAULT_TOKEN_FILE=tmp_path / "token")
+    with server(port, vault, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root",
+                f"-dev-listen-address=127.0.0.1:{port}"):
+        wait_for(lambda: subprocess.run([vault, "secrets", "enable", "transit"], check=False).returncode == 0,
+                 "the transit engine")
+        run(vault, "write", "-f", "transit/keys/strongroom")
+        node = serve_and_change(one_node, "vault-transit")
+    assert "exit code" in node.run_once("--check").stderr
