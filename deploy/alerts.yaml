@@ -225,6 +225,14 @@ groups:
           summary: Keys cannot be destroyed at a target.
           description: "{{ $labels.cluster }} cannot complete any erasure."
           runbook_url: "docs/operations/alerts.md#strongroomerasureblocked"
+      - alert: StrongroomKeyOverdue
+        expr: strongroom_key_overdue * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: A key should have changed.
+          description: "The {{ $labels.kind }} key of {{ $labels.member }} of {{ $labels.cluster }} is too old, or its change has not ended for a day."
+          runbook_url: "docs/operations/alerts.md#strongroomkeyoverdue"
       - alert: StrongroomScrubOverdue
         expr: (time() - strongroom_scrub_completed_timestamp_seconds) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 5 * 86400
         for: 2d # a new node has so long for its first pass

@@ -3,8 +3,12 @@
  * libstrongroom's part of tests/bench/client, which says what it does and prints.
  *
  *     client_bench waiting|completions put|get OUTSTANDING SECONDS
+ *
+ * For tests/bench/keys, SIGUSR1 prints the calls since the last one, their p99 and the longest.
  */
 #include <semaphore.h>
+#include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +18,7 @@
 #define KEYS            1000
 #define VALUE_BYTES     256
 #define OUTSTANDING_MAX 1024
-#define SAMPLES_MAX     (1 << 20)
+#define SAMPLES_MAX     (1 << 23)
 
 /* It has one call under way at a time. */
 struct caller {
@@ -30,6 +34,7 @@ static double end_s;
 static size_t calls;
 static double latencies_s[SAMPLES_MAX];
 static sem_t finished;
+static atomic_bool window_ends;
 
 static double seconds_of(clockid_t clock)
 {
@@ -60,6 +65,24 @@ static const struct strongroom_result *call(struct caller *caller, strongroom_do
     return result;
 }
 
+static int compare(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static size_t sort_samples(void)
+{
+    size_t samples = calls < SAMPLES_MAX ? calls : SAMPLES_MAX;
+    qsort(latencies_s, samples, sizeof(double), compare);
+    return samples;
+}
+
+static void on_signal(int number)
+{
+    (void)number;
+    window_ends = true;
+}
+
 /* Returns whether there is time for another call. */
 static bool count(const struct caller *caller, const struct strongroom_result *result)
 {
@@ -67,6 +90,13 @@ static bool count(const struct caller *caller, const struct strongroom_result *r
     expect(result->code == STRONGROOM_OK, result->message);
     expect(is_put || result->records[0].value.size == VALUE_BYTES, "a wrong value");
     latencies_s[calls++ % SAMPLES_MAX] = now_s - caller->began_s;
+    if (window_ends) {
+        size_t samples = sort_samples();
+        window_ends = false;
+        printf("%zu %g %g\n", calls, latencies_s[samples * 99 / 100], latencies_s[samples - 1]);
+        fflush(stdout);
+        calls = 0;
+    }
     return now_s < end_s;
 }
 
@@ -102,11 +132,6 @@ static void run_waiting(size_t outstanding)
     }
 }
 
-static int compare(const void *a, const void *b)
-{
-    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
-}
-
 static void measure(void (*run)(size_t), size_t outstanding, double seconds)
 {
     double cpu_s = seconds_of(CLOCK_PROCESS_CPUTIME_ID);
@@ -116,8 +141,7 @@ static void measure(void (*run)(size_t), size_t outstanding, double seconds)
     run(outstanding);
     seconds = seconds_of(CLOCK_MONOTONIC) - began_s;
     cpu_s = seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu_s;
-    size_t samples = calls < SAMPLES_MAX ? calls : SAMPLES_MAX;
-    qsort(latencies_s, samples, sizeof(double), compare);
+    size_t samples = sort_samples();
     printf("%zu %g %g %g\n", calls, seconds, cpu_s, latencies_s[samples / 2]);
 }
 
@@ -133,6 +157,7 @@ int main(int argc, char **argv)
         snprintf(keys[i], sizeof(keys[i]), "/bench/key-%013d", i);
     }
     memset(value, 'v', sizeof(value));
+    signal(SIGUSR1, on_signal);
     sem_init(&finished, 0, 0);
 
     const struct strongroom_config config = {.from_environment = true, .only_endpoints = true};

@@ -60,6 +60,7 @@ CASES = {
     "DiskDoesNotAnswer": (1, "log_disk_waits_seconds", "11", "2", {}),
     "ErasureOpen": (1450, "erasures_pending", "1", "1 1 0", {}),
     "ErasureBlocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
+    "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
     "CertificateEnds": (1, "certificate_days_left", "29", "30", {}),
     "CertificateEndsNow": (1, "certificate_days_left", "6", "7", {}),
