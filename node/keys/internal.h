@@ -36,7 +36,8 @@ static inline uint64_t sr_rotation_now_ms(void)
     return sr_clock_monotonic_ns() / 1000000u;
 }
 
-/* rotation.c */
+/* master_key.c. The three functions that change a kind of key need `changing`. */
+int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
 /* Ask the source for the master keys. SR_KEY: also if none of them wraps the keyring. Free @ret in
  * any case. This and the next need `changing`. */
 int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err);
@@ -44,6 +45,8 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
                       enum sr_keyring_change change, const char *actor, struct sr_err *err);
 /* Fails as sr_rotation_get_keks. Takes `changing`. */
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err);
+
+/* rotation.c */
 /* SR_REFUSED: the cluster's feature level is too low for new keys. */
 int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err);
 /* The outcome of a proposal as SR_OK or SR_AGAIN. */

@@ -1,12 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The thread that looks after the keys, and the changes of the keyring. Each of them asks the
- * source for the master key anew.
+ * The thread that looks after the keys, and what all kinds of them have in common.
  */
 #include "node/keys/rotation.h"
 
-#include <openssl/crypto.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -50,72 +47,14 @@ static void set_obstacle(struct sr_rotation *rotation, enum sr_key_kind kind, in
     }
 }
 
-/* ---- The keyring ---- */
-
-static int ask_source(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
+/* A node that has just started does not know the cluster's feature level yet. */
+static void await_level(struct sr_rotation *rotation)
 {
-    struct sr_kek_source source = sr_config_kek(rotation->config);
-    return sr_keks_get(&source, &rotation->stop, ret, err);
-}
-
-int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
-{
-    size_t position = 0;
-    int status = ask_source(rotation, ret, err);
-    return status == SR_OK
-               ? sr_keyring_find_kek(rotation->options.dir->keyring, *ret, &position, err)
-               : status;
-}
-
-int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
-{
-    struct sr_keks *keks = NULL;
-    pthread_mutex_lock(&rotation->changing);
-    int status = sr_rotation_get_keks(rotation, &keks, err);
-    pthread_mutex_unlock(&rotation->changing);
-    sr_keks_free(keks);
-    return status;
-}
-
-int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
-                      enum sr_keyring_change change, const char *actor, struct sr_err *err)
-{
-    static const char *const done[] = {[SR_KEYRING_REWRAP] = "a new master key wraps the keyring",
-                                       [SR_KEYRING_ROTATE] = "a new data key seals",
-                                       [SR_KEYRING_DESTROY] = "former data keys are destroyed"};
-    const struct sr_datadir *dir = rotation->options.dir;
-    struct sr_keyring_facts facts;
-    char path[PATH_MAX + 16];
-    (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
-    int status = sr_keyring_change(dir->keyring, path, keks, change, err);
-    if (status == SR_OK) {
-        sr_keyring_facts(dir->keyring, &facts);
-        sr_log(SR_LOG_INFO, "keys", done[change], "actor=\"%s\" master=%s data=%u", actor,
-               facts.kek.check, sr_keyring_active_id(dir->keyring));
+    while (!atomic_load(&rotation->stop) &&
+           sr_controller_feature_level(rotation->options.controller) == 0 &&
+           sr_rotation_now_ms() - rotation->started_ms < 3 * SECOND_MS) {
+        (void)sr_clock_sleep(ROUND_MS, &rotation->stop);
     }
-    return status;
-}
-
-/* A source that makes a key each time would lock the node out. So it is asked twice. */
-static int rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
-{
-    struct sr_keks *keks = NULL;
-    struct sr_keks *again = NULL;
-    size_t position = 0;
-    int status = ask_source(rotation, &keks, err);
-    if (status == SR_OK &&
-        (sr_keyring_find_kek(rotation->options.dir->keyring, keks, &position, err) != SR_OK ||
-         position > 0)) {
-        status = ask_source(rotation, &again, err);
-        if (status == SR_OK) {
-            status = CRYPTO_memcmp(keks->keys[0], again->keys[0], SR_KEY_BYTES) == 0
-                         ? sr_rotation_write(rotation, keks, SR_KEYRING_REWRAP, actor, err)
-                         : sr_err_set(err, SR_KEY, "the source gives another master key each time");
-        }
-    }
-    sr_keks_free(keks);
-    sr_keks_free(again);
-    return status;
 }
 
 int sr_rotation_change(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
@@ -123,8 +62,9 @@ int sr_rotation_change(struct sr_rotation *rotation, enum sr_key_kind kind, cons
 {
     sr_check(kind <= SR_ARCHIVE_KEY);
     pthread_mutex_lock(&rotation->changing);
+    await_level(rotation);
     int status = atomic_load(&rotation->stop) ? sr_rotation_outcome(SR_API_STOPPED, err)
-                 : kind == SR_MASTER_KEY      ? rewrap(rotation, actor, err)
+                 : kind == SR_MASTER_KEY      ? sr_master_key_rewrap(rotation, actor, err)
                  : kind == SR_DATA_KEY        ? sr_data_key_rotate(rotation, actor, err)
                                               : sr_archive_secret_rotate(rotation, actor, err);
     pthread_mutex_unlock(&rotation->changing);

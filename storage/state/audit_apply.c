@@ -94,6 +94,7 @@ static bool is_routine_backup(const Strongroom__OffsiteChange *change)
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM:
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW:
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL:
+    case STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE:
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE:
         return true;
     default:
@@ -106,7 +107,8 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
 {
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+        return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK ||
+               command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
     case STRONGROOM__COMMAND__OPERATION_OFFSITE:
         return is_routine_backup(command->offsite);
     case STRONGROOM__COMMAND__OPERATION_ERASURE:

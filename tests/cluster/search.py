@@ -105,5 +105,5 @@ def node_keys(node):
     for row in re.findall(rb"\x24\0\0\0\0\0\x04\0(.{40})", state, re.DOTALL):
         epoch, salt, number = struct.unpack(">I32sI", row)
         if number in deks:
-            keys[f"records {epoch}"] = hkdf(deks[number], f"strongroom record {epoch}", salt)
+            keys[f"records {number}.{epoch}"] = hkdf(deks[number], f"strongroom record {epoch}", salt)
     return keys

@@ -7,7 +7,9 @@ import random
 import re
 import shutil
 import time
+import urllib.request
 
+import audited
 import pytest
 import search
 from cluster import Cluster, wait_for
@@ -22,6 +24,7 @@ SMALL = {"log_segment_bytes": 1 << 20}
 @pytest.fixture
 def three(tmp_path):
     with contextlib.closing(Cluster(tmp_path, 3, storage=SMALL, election_timeout_ms=1000)) as cluster:
+        audited.configure(cluster.nodes, reads=["load/"])
         yield cluster
 
 
@@ -99,6 +102,10 @@ def test_all_keys_change_under_load(three, record_property):
         assert not (node.data_dir / "reseal").exists()
         assert "needs an image" not in node.log()
     assert_whole(three, records, load)
+    assert len(audited.verify(three)) == 3
+    for change in ("rewrap", "rotate", "destroy"):
+        entries = audited.search(three, "--operation", f"keyring.{change}")
+        assert {entry["detail"].split()[0] for entry in entries} == {"node=n1", "node=n2", "node=n3"}
 
 
 def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
@@ -149,6 +156,7 @@ def test_crashes_at_any_moment(three):
         node.keys = None
     start(three)
     wait_destroyed(three)
+    assert len(audited.verify(three)) == 3
     assert all(min(search.data_keys(node)) > 2 for node in three.nodes)
     assert_whole(three, records, load)
 
@@ -163,6 +171,10 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     start(one_node)
     wait_for(lambda: "of free disk" in former(node).get("obstacle", ""), "the lack of room")
     one_node.put("still", "writes")
+    wait_for(lambda: any(name.startswith("records 2.") for name in search.node_keys(node)),
+             "the old state to seal under the new key")
+    with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/metrics") as page:
+        assert re.findall(rb'key_overdue{kind="(.*)"} 1', page.read()) == [b"data"]
     assert node.stop() == 0
     one_node.storage, node.keys = {}, None
     node.write_config()
@@ -195,6 +207,7 @@ def test_a_restore_follows_the_archive_secrets(one_node):
     node.offsite = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500, "drill": "false",
                     "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
     node.keys = {"archive_uses": 8}
+    audited.configure([node])
     start(one_node)
     assert [key["source"] for key in keys(one_node, "recovery")] == [str(public)]
     first, = wait_for(lambda: keys(one_node, "archive"), "the first secret")
@@ -220,3 +233,4 @@ def test_a_restore_follows_the_archive_secrets(one_node):
                             "--config", node.config_path, *words)
         one_node.start()
         assert one_node.get("k") == value
+        assert audited.verify(one_node)

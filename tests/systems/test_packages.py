@@ -143,6 +143,46 @@ def test_runbook(site, name):
     follow(name, site.nodes[1], **ROUTINES[name])
 
 
+def test_keys(site):
+    """From the package's credential to an encrypted one, to a token, and back."""
+    node = site.nodes[1]
+    for_token, for_credential = blocks_of(ROOT / "docs/operations/keys.md", "ini")
+    restart = "systemctl reset-failed; systemctl restart strongroom; strongroom member wait n2"
+    prepare, rewrap, finish = blocks("keys")
+
+    def run(script, **variables):
+        return node.run(script, **CLIENT, NAME="n2", KEK_FILE=KEY, CONFIG=CONFIG, **variables)
+
+    def use(setting, drop_in):
+        run(f"""sed -i '/^kek_/d' {CONFIG}; echo "$SETTING" >>{CONFIG}
+            mkdir -p /etc/systemd/system/strongroom.service.d; echo "$DROP_IN" >$_/key.conf
+            systemctl daemon-reload; {restart}""", SETTING=setting, DROP_IN=drop_in)
+
+    assert "restart the node" in run(f"{prepare}\n! {rewrap}")
+    run("\n".join([restart, rewrap, finish]))
+
+    run(f"systemd-creds encrypt --name master.key {KEY} /etc/strongroom/master.cred")
+    use("kek_credential: master.key", for_credential)
+    run("systemd-run --pipe --wait -p LoadCredentialEncrypted=master.key:/etc/strongroom/master.cred "
+        f"strongroomd --config {CONFIG} --check")
+
+    pkcs11, module = "/usr/share/strongroom/master-key/pkcs11", "/usr/lib/softhsm/libsofthsm2.so"
+    run(f"""apt-get install -y --no-install-recommends softhsm2 opensc openssl; cd /etc/strongroom; echo 123456 >pin
+        softhsm2-util --init-token --free --label strongroom --pin 123456 --so-pin 654321
+        pkcs11-tool --module {module} --pin 123456 --keypairgen --key-type rsa:2048 --id 01
+        {pkcs11} new >master.wrapped; chown -R strongroom /var/lib/softhsm/tokens/*""",
+        PKCS11_MODULE=module, PKCS11_HASH="SHA-1")
+    unwrap = f"{pkcs11} open /etc/strongroom/master.wrapped"
+    use(f"kek_command: {unwrap} && cat {KEY}", for_token)
+    pid = node.unit("MainPID")
+    run(f"{rewrap}; strongroom key rotate data n2; strongroom key wait --for 120")
+    assert node.unit("MainPID") == pid
+    use(f"kek_command: cat {KEY} && {unwrap}", for_token)
+    run(rewrap)
+    use(f"kek_file: {KEY}", "")
+    assert "penicillin" in enter("strongroom get ada", node)
+
+
 def test_users(site):
     node, commands = site.nodes[1], commands_in("users")
     typed = {"STRONGROOM_NEW_PASSWORD": "a long one", "STRONGROOM_PASSWORD": "a long one"}

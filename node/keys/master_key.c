@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What needs the master key: each change of the keyring. The source is asked anew each time.
+ */
+#include <openssl/crypto.h>
+#include <stdio.h>
+
+#include "node/keys/internal.h"
+#include "storage/state/audit.h"
+
+static int ask_source(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
+{
+    struct sr_kek_source source = sr_config_kek(rotation->config);
+    return sr_keks_get(&source, &rotation->stop, ret, err);
+}
+
+int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
+{
+    size_t position = 0;
+    int status = ask_source(rotation, ret, err);
+    return status == SR_OK
+               ? sr_keyring_find_kek(rotation->options.dir->keyring, *ret, &position, err)
+               : status;
+}
+
+int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_keks *keks = NULL;
+    pthread_mutex_lock(&rotation->changing);
+    int status = sr_rotation_get_keks(rotation, &keks, err);
+    pthread_mutex_unlock(&rotation->changing);
+    sr_keks_free(keks);
+    return status;
+}
+
+/* Without an audit log this needs no majority. */
+static int audit(struct sr_rotation *rotation, const char *operation, const char *detail,
+                 const char *actor, struct sr_err *err)
+{
+    if (sr_store_audit_epoch(rotation->options.store) == 0 && !rotation->config->audit.enabled) {
+        return SR_OK;
+    }
+    enum sr_api_error error = sr_proposer_audit(rotation->options.proposer, operation, detail,
+                                                actor, SR_REQUEST_TIMEOUT_MS);
+    return error == SR_API_NONE ? SR_OK
+                                : sr_err_set(err, SR_REFUSED, "the audit log cannot record it: %s",
+                                             sr_api_error_text(error));
+}
+
+int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
+                      enum sr_keyring_change change, const char *actor, struct sr_err *err)
+{
+    static const struct {
+        const char *operation;
+        const char *done;
+    } names[] = {
+        [SR_KEYRING_REWRAP] = {"keyring.rewrap", "a new master key wraps the keyring"},
+        [SR_KEYRING_ROTATE] = {"keyring.rotate", "a new data key seals"},
+        [SR_KEYRING_DESTROY] = {"keyring.destroy", "former data keys are destroyed"},
+    };
+    const struct sr_datadir *dir = rotation->options.dir;
+    struct sr_keyring_facts facts;
+    char path[PATH_MAX + 16];
+    char detail[128];
+    sr_keyring_facts(dir->keyring, &facts);
+    const struct sr_key_facts *former =
+        change == SR_KEYRING_REWRAP
+            ? &facts.kek
+            : &facts.deks[change == SR_KEYRING_ROTATE ? facts.count - 1 : 0];
+    (void)snprintf(detail, sizeof(detail), "node=%s former=%s", rotation->config->name,
+                   former->check);
+    (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
+    int status = audit(rotation, names[change].operation, detail, actor, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = sr_keyring_change(dir->keyring, path, keks, change, err);
+    if (status == SR_OK) {
+        sr_log(SR_LOG_INFO, "keys", names[change].done, "actor=\"%s\" former=%s", actor,
+               former->check);
+    } else {
+        (void)audit(rotation, "keyring.failed", detail, actor, NULL);
+    }
+    return status;
+}
+
+/* A source that makes a key each time would lock the node out. So it is asked twice. */
+int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    struct sr_keks *keks = NULL;
+    struct sr_keks *again = NULL;
+    size_t position = 0;
+    int status = ask_source(rotation, &keks, err);
+    if (status == SR_OK &&
+        (sr_keyring_find_kek(rotation->options.dir->keyring, keks, &position, err) != SR_OK ||
+         position > 0)) {
+        status = ask_source(rotation, &again, err);
+        if (status == SR_OK) {
+            status = CRYPTO_memcmp(keks->keys[0], again->keys[0], SR_KEY_BYTES) == 0
+                         ? sr_rotation_write(rotation, keks, SR_KEYRING_REWRAP, actor, err)
+                         : sr_err_set(err, SR_KEY, "the source gives another master key each time");
+        }
+    }
+    sr_keks_free(keks);
+    sr_keks_free(again);
+    return status;
+}
