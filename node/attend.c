@@ -44,7 +44,8 @@ static void wait_a_second(sem_t *wake)
 
 void sr_node_attend(struct sr_node *node)
 {
-    while (!node->is_stop_asked && !node->restarting && node->failure != FAILURE_KNOWN) {
+    while (!node->is_stop_asked && !node->restarting && !node->resealed &&
+           node->failure != FAILURE_KNOWN) {
         if (atomic_exchange(&node->is_reload_asked, false)) {
             struct sr_config_changes changes = {0};
             (void)sr_node_reload(node, &changes, &(struct sr_err){0}); /* it logs */

@@ -301,7 +301,7 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
         sr_leave_remember(&node->dir, node->store, err);
         return err->status;
     }
-    *ret_restart = atomic_load(&node->restarting) || atomic_load(&node->resealed);
+    *ret_restart = (node->restarting || node->resealed) && !node->is_stop_asked;
     return SR_OK;
 }
 

@@ -104,6 +104,7 @@ static void configure(struct sr_node *node, struct generation *generation)
     sr_controller_loop_configure(node->controller, config);
     sr_snapshots_configure(node->snapshots, config);
     sr_scrubber_configure(node->scrubber, config);
+    sr_rotation_configure(node->rotation, config);
 }
 
 /* Only the first step can fail. */

@@ -14,6 +14,7 @@
 /* The beginnings of the names of all settings that node/reload.c brings to their users. */
 static const char *const live[] = {
     "kek_",
+    "keys.",
     "cluster.administrators",
     "cluster.sealers",
     "cluster.preferred_zones",

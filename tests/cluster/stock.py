@@ -6,6 +6,7 @@ import threading
 import time
 
 import etcd3
+from cluster import wait_for
 
 # A call that is not through after this long, over all endpoints, has failed.
 CALL_TIMEOUT_S = 10
@@ -56,6 +57,7 @@ class Load:
         self.nodes = nodes
         self.stopping = threading.Event()
         self.failures = []
+        self.stale = set()  # the clients that are to connect anew
         self.written = []  # when each write was acknowledged
         self.reads = 0
         self.retries = 0
@@ -73,12 +75,21 @@ class Load:
         for thread in self.threads:
             thread.join()
 
+    def reconnect(self):
+        """Let each client read its certificates again."""
+        self.stale.update(range(len(self.threads)))
+        wait_for(lambda: not self.stale, "the clients to connect anew")
+
     def _run(self, number, writes):
         client = RetryingClient(self.nodes)
         client.current = number % len(self.nodes)
         value = 0
         key = f"load/{number}"
         while not self.stopping.wait(self.pause_s):
+            if number in self.stale:
+                client.close()
+                client.clients = [connect(node) for node in self.nodes]
+                self.stale.remove(number)
             value += 1
             try:
                 if writes:

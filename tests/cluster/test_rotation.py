@@ -12,12 +12,13 @@ import urllib.request
 import audited
 import pytest
 import search
+from ca_change import change_ca
 from cluster import Cluster, wait_for
 from cryptography.exceptions import InvalidTag
 from rotation import change_data_keys, change_master_key, keys, start, wait_destroyed
+from settings import SOAK, reload
 from stock import Load, connect
 
-SOAK = bool(os.environ.get("STRONGROOM_SOAK"))
 SMALL = {"log_segment_bytes": 1 << 20}
 
 
@@ -87,6 +88,7 @@ def test_all_keys_change_under_load(three, record_property):
         for node in three.nodes:
             change_master_key(node)
         change_data_keys(three)
+        change_ca(three, load.reconnect)
     assert load.failures == []
     record_property("figures", f"{len(load.threads)} clients, {len(load.written)} writes, {load.reads} reads, "
                     f"{load.retries} retries, longest gap {load.longest_gap():.2f} s")
@@ -184,6 +186,27 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     assert_whole(one_node, records)
 
 
+def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
+    node = one_node.nodes[0]
+    node.keys = {"reseal_bytes_per_second": 65536}
+    start(one_node)
+    records = fill(one_node, 100)
+    assert node.stop() == 0  # so that its disk has all of them
+    one_node.start()
+    one_node.strongroom("key", "rotate", "data")
+    wait_for(lambda: former(node).get("percent"), "the copy to be under way")
+    needles = search.node_keys(node)
+    assert {"data 1", "data 2", "names 1", "names 2"} <= set(search.in_memory(node.process.pid, needles))
+    reload(node, {"cluster.sealers": ["app"]})
+    one_node.strongroom("seal", "--reason", "a test")
+    wait_for(lambda: not search.in_memory(node.process.pid, needles), "the keys to be wiped")
+    node.keys = None
+    node.write_config()
+    one_node.strongroom("unseal", "--config", node.config_path)
+    wait_destroyed(one_node)
+    assert_whole(one_node, records)
+
+
 def test_only_administrators_and_only_at_level_7(one_node):
     node = one_node.nodes[0]
     node.administrators = ["app"]
@@ -223,6 +246,10 @@ def test_a_restore_follows_the_archive_secrets(one_node):
              "the secret to be used up")
     one_node.strongroom("snapshot", "now")
     newest = keys(one_node, "archive")[0]["fingerprint"]
+    one_node.strongroom("keygen", "--recovery", "--out", another := one_node.dir / "another")
+    reload(node, {"offsite.recovery_keys": [public, another], "keys.archive_age_ms": 0})
+    assert len({key["fingerprint"] for key in keys(one_node, "recovery")}) == 2
+    assert keys(one_node, "archive")[0]["due_ms"] == 0
 
     node.offsite = None
     node.write_config()
