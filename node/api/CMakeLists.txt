@@ -29,6 +29,7 @@ strongroom_library(sr_api
         member_list.c
         members.c
         members_view.c
+        methods.c
         move_leader.c
         observe.c
         password_rules.c

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The calls of a client loop arrive here. A table says which function serves the path of a call,
- * and on which nodes and for which clients. Mail and ticks go to turn.c.
+ * The calls of a client loop arrive here. methods.c says who serves them. Mail and ticks go to
+ * turn.c.
  */
 #include <stdio.h>
 #include <string.h>
@@ -12,197 +12,12 @@
 #include "node/api/erasure.h"
 #include "node/api/internal.h"
 #include "node/api/method.h"
-#include "node/api/v1.h"
 #include "node/api/v1_node.h"
 #include "node/cluster/token.h"
-#include "proto/election.pb-c.h"
-#include "proto/health.pb-c.h"
-#include "proto/lock.pb-c.h"
 #include "proto/message.h"
-#include "proto/strongroom.pb-c.h"
-#include "proto/watch.pb-c.h"
 #include "storage/keys/seal.h"
 
-/* The busiest come first, since service_method_of searches from the beginning. */
-static const struct service_method methods[] = {
-    {"/etcdserverpb.KV/Range", &etcdserverpb__range_request__descriptor, service_range, 0},
-    {"/etcdserverpb.KV/Put", &etcdserverpb__put_request__descriptor, service_put, 0},
-    {"/etcdserverpb.KV/Txn", &etcdserverpb__txn_request__descriptor, service_txn, 0},
-    {"/etcdserverpb.Lease/LeaseKeepAlive", &etcdserverpb__lease_keep_alive_request__descriptor,
-     service_lease_keep_alive, STREAM | OPEN}, /* Patroni does not log in again for it */
-    {"/etcdserverpb.Lease/LeaseGrant", &etcdserverpb__lease_grant_request__descriptor,
-     service_lease_grant, 0},
-    {"/etcdserverpb.Lease/LeaseRevoke", &etcdserverpb__lease_revoke_request__descriptor,
-     service_lease_revoke, 0},
-    {"/etcdserverpb.Lease/LeaseTimeToLive", &etcdserverpb__lease_time_to_live_request__descriptor,
-     service_lease_time_to_live, 0},
-    {"/etcdserverpb.Lease/LeaseLeases", &etcdserverpb__lease_leases_request__descriptor,
-     service_lease_leases, 0},
-    {"/etcdserverpb.KV/DeleteRange", &etcdserverpb__delete_range_request__descriptor,
-     service_delete_range, 0},
-    {"/etcdserverpb.KV/Compact", &etcdserverpb__compaction_request__descriptor, service_compact,
-     GUARDED},
-    {"/etcdserverpb.KV/RangeStream", &etcdserverpb__range_request__descriptor, service_range_stream,
-     0},
-    {"/etcdserverpb.Watch/Watch", &etcdserverpb__watch_request__descriptor, service_watch,
-     STREAM | OPEN}, /* each of its watchers is checked */
-    {"/etcdserverpb.Cluster/MemberList", &etcdserverpb__member_list_request__descriptor,
-     service_member_list, OPEN}, /* Patroni asks before it logs in */
-    {"/etcdserverpb.Cluster/MemberAdd", &etcdserverpb__member_add_request__descriptor,
-     service_member_add, GUARDED},
-    {"/etcdserverpb.Cluster/MemberRemove", &etcdserverpb__member_remove_request__descriptor,
-     service_member_remove, GUARDED},
-    {"/etcdserverpb.Cluster/MemberUpdate", &etcdserverpb__member_update_request__descriptor,
-     service_member_update, GUARDED},
-    {"/etcdserverpb.Cluster/MemberPromote", &etcdserverpb__member_promote_request__descriptor,
-     service_member_promote, GUARDED},
-    {"/etcdserverpb.Maintenance/Status", &etcdserverpb__status_request__descriptor, service_status,
-     ON_ANY},
-    {"/etcdserverpb.Maintenance/Alarm", &etcdserverpb__alarm_request__descriptor, service_alarm,
-     ON_QUARANTINED | GUARDED},
-    {"/etcdserverpb.Maintenance/MoveLeader", &etcdserverpb__move_leader_request__descriptor,
-     service_move_leader, GUARDED | NOTED},
-    {"/etcdserverpb.Maintenance/Hash", &etcdserverpb__hash_request__descriptor, service_hash,
-     ON_QUARANTINED | GUARDED},
-    {"/etcdserverpb.Maintenance/HashKV", &etcdserverpb__hash_kvrequest__descriptor, service_hash_kv,
-     ON_QUARANTINED | GUARDED},
-    {"/etcdserverpb.Maintenance/Defragment", &etcdserverpb__defragment_request__descriptor,
-     service_defragment, ON_QUARANTINED | GUARDED | NOTED},
-    {"/etcdserverpb.Maintenance/Downgrade", &etcdserverpb__downgrade_request__descriptor,
-     service_downgrade, GUARDED},
-    {"/etcdserverpb.Maintenance/Snapshot", &etcdserverpb__snapshot_request__descriptor,
-     service_export, ON_LEARNER | GUARDED | STREAM | AUDITED},
-    {"/v3lockpb.Lock/Lock", &v3lockpb__lock_request__descriptor, service_lock, 0},
-    {"/v3lockpb.Lock/Unlock", &v3lockpb__unlock_request__descriptor, service_unlock, 0},
-    {"/v3electionpb.Election/Campaign", &v3electionpb__campaign_request__descriptor,
-     service_campaign, 0},
-    {"/v3electionpb.Election/Proclaim", &v3electionpb__proclaim_request__descriptor,
-     service_proclaim, 0},
-    {"/v3electionpb.Election/Leader", &v3electionpb__leader_request__descriptor, service_leader, 0},
-    {"/v3electionpb.Election/Observe", &v3electionpb__leader_request__descriptor, service_observe,
-     0},
-    {"/v3electionpb.Election/Resign", &v3electionpb__resign_request__descriptor, service_resign, 0},
-    {"/etcdserverpb.Auth/Authenticate", &etcdserverpb__authenticate_request__descriptor,
-     service_authenticate, OPEN},
-    {"/etcdserverpb.Auth/AuthEnable", &etcdserverpb__auth_enable_request__descriptor,
-     service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/AuthDisable", &etcdserverpb__auth_disable_request__descriptor,
-     service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/AuthStatus", &etcdserverpb__auth_status_request__descriptor,
-     service_auth_status, OPEN},
-    {"/etcdserverpb.Auth/UserAdd", &etcdserverpb__auth_user_add_request__descriptor,
-     service_user_password, ROOT},
-    {"/etcdserverpb.Auth/UserGet", &etcdserverpb__auth_user_get_request__descriptor,
-     service_user_get, 0},
-    {"/etcdserverpb.Auth/UserList", &etcdserverpb__auth_user_list_request__descriptor,
-     service_user_list, ROOT},
-    {"/etcdserverpb.Auth/UserDelete", &etcdserverpb__auth_user_delete_request__descriptor,
-     service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/UserChangePassword",
-     &etcdserverpb__auth_user_change_password_request__descriptor, service_user_password, ROOT},
-    {"/etcdserverpb.Auth/UserGrantRole", &etcdserverpb__auth_user_grant_role_request__descriptor,
-     service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/UserRevokeRole", &etcdserverpb__auth_user_revoke_role_request__descriptor,
-     service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/RoleAdd", &etcdserverpb__auth_role_add_request__descriptor,
-     service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/RoleGet", &etcdserverpb__auth_role_get_request__descriptor,
-     service_role_get, 0},
-    {"/etcdserverpb.Auth/RoleList", &etcdserverpb__auth_role_list_request__descriptor,
-     service_role_list, ROOT},
-    {"/etcdserverpb.Auth/RoleDelete", &etcdserverpb__auth_role_delete_request__descriptor,
-     service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/RoleGrantPermission",
-     &etcdserverpb__auth_role_grant_permission_request__descriptor, service_auth_change, ROOT},
-    {"/etcdserverpb.Auth/RoleRevokePermission",
-     &etcdserverpb__auth_role_revoke_permission_request__descriptor, service_auth_change, ROOT},
-    {"/strongroom.v1.Node/Seal", &strongroom__v1__seal_request__descriptor, service_seal, OPEN},
-    {"/strongroom.v1.Node/Reload", &strongroom__v1__reload_request__descriptor, service_reload,
-     ON_ANY | GUARDED | NOTED},
-    {"/strongroom.v1.Node/TlsStatus", &strongroom__v1__tls_status_request__descriptor,
-     service_tls_status, ON_ANY | GUARDED},
-    {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,
-     service_audit_status, ON_ANY | GUARDED},
-    {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
-     service_audit_read, ON_ANY | GUARDED | AUDITED},
-    {"/strongroom.v1.Audit/Adopt", &strongroom__v1__audit_adopt_request__descriptor,
-     service_audit_adopt, GUARDED},
-    {"/strongroom.v1.Cluster/MemberStatus", &strongroom__v1__member_status_request__descriptor,
-     service_member_status, ON_ANY},
-    {"/strongroom.v1.Cluster/MemberAdd", &strongroom__v1__member_add_request__descriptor,
-     service_v1_member_add, GUARDED},
-    {"/strongroom.v1.Cluster/MemberRemove", &strongroom__v1__member_remove_request__descriptor,
-     service_v1_member_remove, GUARDED},
-    {"/strongroom.v1.Cluster/MemberUpdate", &strongroom__v1__member_update_request__descriptor,
-     service_v1_member_update, GUARDED},
-    {"/strongroom.v1.Cluster/MemberPromote", &strongroom__v1__member_promote_request__descriptor,
-     service_v1_member_promote, GUARDED},
-    {"/strongroom.v1.Cluster/Drain", &strongroom__v1__drain_request__descriptor, service_drain,
-     ON_ANY | GUARDED | NOTED},
-    {"/strongroom.v1.Keys/List", &strongroom__v1__key_list_request__descriptor, service_key_list,
-     ON_ANY | GUARDED},
-    {"/strongroom.v1.Keys/Rotate", &strongroom__v1__key_rotate_request__descriptor,
-     service_key_rotate, ON_LEARNER | GUARDED | AUDITED},
-    {"/strongroom.v1.Keys/Rewrap", &strongroom__v1__key_rewrap_request__descriptor,
-     service_key_rewrap, ON_ANY | GUARDED | AUDITED},
-    {"/strongroom.v1.Cluster/OffsiteStatus", &strongroom__v1__offsite_status_request__descriptor,
-     service_offsite_status, ON_ANY},
-    {"/strongroom.v1.Cluster/SnapshotNow", &strongroom__v1__snapshot_now_request__descriptor,
-     service_snapshot_now, GUARDED | AUDITED},
-    {"/strongroom.v1.Cluster/SnapshotForget", &strongroom__v1__snapshot_forget_request__descriptor,
-     service_snapshot_forget, GUARDED},
-    {"/strongroom.v1.Erasure/Erase", &strongroom__v1__erase_request__descriptor, service_erase,
-     GUARDED},
-    {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
-     service_erasure_status, GUARDED},
-    {"/strongroom.v1.Cluster/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
-     service_user_unlock, GUARDED},
-    {"/grpc.health.v1.Health/Check", &grpc__health__v1__health_check_request__descriptor,
-     service_health, ON_ANY | OPEN},
-    {"/grpc.health.v1.Health/Watch", &grpc__health__v1__health_check_request__descriptor,
-     service_health_watch, ON_ANY | STREAM | OPEN},
-};
-#define METHOD_COUNT (sizeof(methods) / sizeof(methods[0]))
-
 /* ---- Calls ---- */
-
-const struct service_method *service_method_of(const char *path)
-{
-    for (size_t i = 0; i < METHOD_COUNT; i++) {
-        if (strcmp(methods[i].path, path) == 0) {
-            return &methods[i];
-        }
-    }
-    return NULL;
-}
-
-static bool is_service(const char *name, size_t size)
-{
-    for (size_t i = 0; i < METHOD_COUNT; i++) {
-        const char *known = methods[i].path + 1;
-        if (strncmp(known, name, size) == 0 && known[size] == '/') {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* With the texts of grpc-go, since clients may compare them. */
-static void fail_unknown(struct sr_call *call)
-{
-    char text[512];
-    const char *name = call->path[0] == '/' ? call->path + 1 : call->path;
-    const char *slash = strrchr(name, '/');
-    if (slash == NULL) {
-        snprintf(text, sizeof(text), "malformed method name: \"%s\"", call->path);
-    } else if (is_service(name, (size_t)(slash - name))) {
-        snprintf(text, sizeof(text), "unknown method %s for service %.*s", slash + 1,
-                 (int)(slash - name), name);
-    } else {
-        snprintf(text, sizeof(text), "unknown service %.*s", (int)(slash - name), name);
-    }
-    sr_call_fail(call, SR_GRPC_UNIMPLEMENTED, text);
-}
 
 static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
 {
@@ -215,7 +30,7 @@ static void make_call(struct sr_service *service, struct sr_call *call)
 {
     const struct service_method *method = service_method_of(call->path);
     if (method == NULL) {
-        fail_unknown(call);
+        service_fail_unknown(call);
         return;
     }
     struct sr_err err = {0};

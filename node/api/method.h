@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A row in the table of methods (api.c): who may call it, and which nodes serve it.
+ * A row in the table of methods (methods.c): who may call it, and which nodes serve it.
  */
 #ifndef SR_NODE_API_METHOD_H
 #define SR_NODE_API_METHOD_H
@@ -34,6 +34,9 @@ struct service_method {
 
 /* api.c: the row of @path. NULL: there is none. */
 const struct service_method *service_method_of(const char *path);
+
+/* methods.c: answer a call whose path is not in the table. */
+void service_fail_unknown(struct sr_call *call);
 
 /* refusal.c */
 /* Why this node does not serve @method now, or not with this certificate. SR_API_NONE: it does. */
