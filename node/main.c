@@ -21,6 +21,7 @@
 #include "node/cluster/join.h"
 #include "node/crash.h"
 #include "node/net/descriptors.h"
+#include "node/net/tls_heap.h"
 #include "node/node.h"
 #include "node/preflight.h"
 #include "node/reload.h"
@@ -295,6 +296,7 @@ int main(int argc, char **argv)
     }
     umask(077);
     sr_secret_protect_process();
+    sr_tls_heap_init();
     survive_signals();
     sr_crash_handle();
     bool is_sealed = !arguments.check && sr_sealed_resume(argv[0]);

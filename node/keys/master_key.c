@@ -54,9 +54,9 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
         const char *operation;
         const char *done;
     } names[] = {
-        [SR_KEYRING_REWRAP] = {"keyring.rewrap", "a new master key wraps the keyring"},
-        [SR_KEYRING_ROTATE] = {"keyring.rotate", "a new data key seals"},
-        [SR_KEYRING_DESTROY] = {"keyring.destroy", "former data keys are destroyed"},
+        [SR_KEYRING_REWRAP] = {"keys.rewrap", "a new master key wraps the keyring"},
+        [SR_KEYRING_ROTATE] = {"keys.rotate", "a new data key seals"},
+        [SR_KEYRING_DESTROY] = {"keys.destroy", "former data keys are destroyed"},
     };
     const struct sr_datadir *dir = rotation->options.dir;
     struct sr_keyring_facts facts;
@@ -67,7 +67,8 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
         change == SR_KEYRING_REWRAP
             ? &facts.kek
             : &facts.deks[change == SR_KEYRING_ROTATE ? facts.count - 1 : 0];
-    (void)snprintf(detail, sizeof(detail), "node=%s former=%s", rotation->config->name,
+    (void)snprintf(detail, sizeof(detail), "kind=%s node=%s former=%s",
+                   change == SR_KEYRING_REWRAP ? "master" : "data", rotation->config->name,
                    former->check);
     (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
     int status = audit(rotation, names[change].operation, detail, actor, err);
@@ -79,7 +80,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
         sr_log(SR_LOG_INFO, "keys", names[change].done, "actor=\"%s\" former=%s", actor,
                former->check);
     } else {
-        (void)audit(rotation, "keyring.failed", detail, actor, NULL);
+        (void)audit(rotation, "keys.failed", detail, actor, NULL);
     }
     return status;
 }

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/secret.h"
 #include "node/net/tls.h"
+#include "node/net/tls_heap.h"
 #include "node/net/tls_internal.h"
 
 /* An RSA key of 16384 bits in PEM is 13 KB. */
@@ -180,7 +181,9 @@ int sr_tls_load_files(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_
     if (status != SR_OK) {
         return status;
     }
+    sr_tls_heap_wipe(true);
     status = load_key(ctx, files->private_key, err);
+    sr_tls_heap_wipe(false);
     if (status != SR_OK) {
         return status;
     }

@@ -15,6 +15,7 @@ import search
 from ca_change import change_ca
 from cluster import Cluster, wait_for
 from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from rotation import change_data_keys, change_master_key, keys, start, wait_destroyed
 from settings import SOAK, reload
 from stock import Load, connect
@@ -83,6 +84,11 @@ def test_all_keys_change_under_load(three, record_property):
         needles["what the old key has sealed"] = check  # each file of the log has it
         assert search.in_directory(node.data_dir, needles)
 
+    for node, needles in old.items():
+        secret = load_pem_private_key(three.pki.read(f"{node.name}.key"), None).private_numbers().private_value
+        needles.update({f"tls {order}": secret.to_bytes(32, order) for order in ("big", "little")})
+        assert "tls little" in search.in_memory(node.process.pid, needles)
+
     with Load(three.nodes, *((48, 16) if SOAK else (2, 1, 0.05))) as load:
         wait_for(lambda: len(load.written) > 10, "the load to run")
         for node in three.nodes:
@@ -97,6 +103,8 @@ def test_all_keys_change_under_load(three, record_property):
     for node, needles in old.items():
         assert search.in_directory(node.dir, needles) == {}
         del needles["what the old key has sealed"]  # no secret
+        wait_for(lambda: "tls little" not in search.in_memory(node.process.pid, needles) or time.sleep(1),
+                 "the connections of the old certificate to end")
         assert search.in_memory(node.process.pid, needles) == {}
         assert list(search.data_keys(node)) == [2] and log_keys(node) == {2}
         with pytest.raises(InvalidTag):
@@ -106,8 +114,8 @@ def test_all_keys_change_under_load(three, record_property):
     assert_whole(three, records, load)
     assert len(audited.verify(three)) == 3
     for change in ("rewrap", "rotate", "destroy"):
-        entries = audited.search(three, "--operation", f"keyring.{change}")
-        assert {entry["detail"].split()[0] for entry in entries} == {"node=n1", "node=n2", "node=n3"}
+        entries = audited.search(three, "--operation", f"keys.{change}")
+        assert set(re.findall(r"node=\w+(?= former=)", str(entries))) == {"node=n1", "node=n2", "node=n3"}
 
 
 def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
