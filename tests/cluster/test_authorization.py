@@ -17,7 +17,7 @@ from etcd3 import etcdrpc
 from faults import give_clocks, set_clock
 from google.protobuf import json_format
 
-API = pathlib.Path(__file__).resolve().parents[2] / "node" / "api" / "api.c"
+API = pathlib.Path(__file__).resolve().parents[2] / "node" / "api" / "methods.c"
 # (path, method, the name of its request)
 PATHS = re.findall(r'\{"(/[^"]+)",\s+"/([^"]+)",\s+&[a-z0-9]+__(\w+)__descriptor',
                    (API.parents[2] / "proto" / "gateway.c").read_text(encoding="utf-8"))
@@ -144,6 +144,9 @@ METHODS = [
     ("strongroom.v1.Cluster/MemberUpdate", field(1, 1), ROOT),
     ("strongroom.v1.Cluster/MemberPromote", field(1, 1), ROOT),
     ("strongroom.v1.Cluster/Drain", field(1, 1), ROOT),
+    ("strongroom.v1.Keys/List", b"", ROOT),
+    ("strongroom.v1.Keys/Rotate", field(1, "none"), ROOT),
+    ("strongroom.v1.Keys/Rewrap", b"", ROOT),
     ("strongroom.v1.Cluster/OffsiteStatus", b"", USERS),
     ("strongroom.v1.Cluster/SnapshotNow", b"", ROOT),
     ("strongroom.v1.Cluster/SnapshotForget", field(1, "none"), ROOT),

@@ -148,11 +148,12 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
 
 @pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK is not set")
 def test_crashes_at_any_moment(three):
+    start(three)
+    records = fill(three, 50)
     for node in three.nodes:
         node.keys = {"data_age_ms": 1}  # one change follows the other
-    start(three)
+        reload(node, {})
     marks = ["a new data key", "draining", "resealed state", "storage open", "destroyed"]
-    records = {}
     with Load(three.nodes, 4, 0, 0.005) as load:
         for mark in marks * 4:
             seen = {node: node.log().count(mark) for node in three.nodes}
@@ -164,7 +165,8 @@ def test_crashes_at_any_moment(three):
     three.close()
     for node in three.nodes:
         node.keys = None
-    start(three)
+        node.write_config()
+        node.start()
     wait_destroyed(three)
     assert len(audited.verify(three)) == 3
     assert all(min(search.data_keys(node)) > 2 for node in three.nodes)
