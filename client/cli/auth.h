@@ -17,4 +17,8 @@ int auth_change(struct invocation *call, const char *method, const ProtobufCMess
 /* Print @count @names, a line each, or as the array @field. Returns EXIT_DONE. */
 int auth_print_names(const char *field, char *const *names, size_t count);
 
+/* In role.c: "read", "write" or "readwrite"; and the option that names its range, or "key". */
+const char *auth_access_name(const Authpb__Permission *permission);
+const char *auth_kind_of_range(const Authpb__Permission *permission);
+
 #endif

@@ -19,11 +19,24 @@
 /* ---- Who reads ---- */
 
 static bool is_json;
+static bool is_html;
+static bool offers_html;
+
+void output_offer_html(void)
+{
+    offers_html = true;
+}
 
 bool output_choose(const char *format)
 {
     is_json = strcmp(format, "json") == 0;
-    return is_json || strcmp(format, "text") == 0;
+    is_html = offers_html && strcmp(format, "html") == 0;
+    return is_json || is_html || strcmp(format, "text") == 0;
+}
+
+bool output_is_html(void)
+{
+    return is_html;
 }
 
 bool output_is_json(void)

@@ -21,6 +21,9 @@
 /* Choose "text" or "json" for this process. False: @format is neither. */
 bool output_choose(const char *format);
 bool output_is_json(void);
+/* Let "html" be chosen, too. */
+void output_offer_html(void);
+bool output_is_html(void);
 /* Whether standard output is a terminal. */
 bool output_is_terminal(void);
 

@@ -102,9 +102,15 @@ static int revoke_permission(struct invocation *call)
     return code;
 }
 
-/* The option that names such a range, or "key". */
-static const char *kind_of_range(struct strongroom_bytes key, ProtobufCBinaryData end)
+const char *auth_access_name(const Authpb__Permission *permission)
 {
+    return (unsigned)permission->permtype < ACCESS_COUNT ? accesses[permission->permtype] : "?";
+}
+
+const char *auth_kind_of_range(const Authpb__Permission *permission)
+{
+    struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
+    ProtobufCBinaryData end = permission->range_end;
     struct sr_buf after = {0};
     find_end(key, &after);
     bool is_prefix = sr_bytes_equal((struct sr_bytes){after.data, after.size},
@@ -121,9 +127,8 @@ static void print_permission(struct output_table *table, const Authpb__Permissio
     struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
     struct strongroom_bytes end = {(const char *)permission->range_end.data,
                                    permission->range_end.len};
-    const char *access =
-        (unsigned)permission->permtype < ACCESS_COUNT ? accesses[permission->permtype] : "?";
-    const char *kind = kind_of_range(key, permission->range_end);
+    const char *access = auth_access_name(permission);
+    const char *kind = auth_kind_of_range(permission);
     bool has_end = strcmp(kind, "end") == 0;
     if (output_is_json()) {
         json_t *object =

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What `strongroom evidence` says of keys: which ones open what, their age, and those of subjects.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "client/cli/evidence.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/keys.pb-c.h"
+
+typedef void key_row(struct evidence *evidence, json_t *rows, const char *member,
+                     const Strongroom__V1__Key *key);
+
+static void list_keys(struct evidence *evidence, const char *title, key_row *add)
+{
+    json_t *rows = evidence_table(evidence, title, "strongroom key list");
+    for (size_t i = 0; i < evidence->members->n_members; i++) {
+        const Strongroom__V1__KeyListResponse *list =
+            evidence_ask_member(evidence, i, "/strongroom.v1.Keys/List",
+                                &strongroom__v1__key_list_response__descriptor);
+        for (size_t k = 0; list != NULL && k < list->n_keys; k++) {
+            add(evidence, rows, list->node, list->keys[k]);
+        }
+    }
+}
+
+static void add_opener(struct evidence *evidence, json_t *rows, const char *member,
+                       const Strongroom__V1__Key *key)
+{
+    bool is_master = strcmp(key->kind, "master") == 0;
+    if (is_master || strcmp(key->kind, "recovery") == 0) {
+        evidence_row(rows, "{so ss so so so}", "member", evidence_text(member), "opens",
+                     is_master ? "its disk" : "its backups", "key", evidence_text(key->kind),
+                     "fingerprint", evidence_text(key->fingerprint), "source",
+                     evidence_text(key->source));
+    }
+    if (is_master && strcmp(key->source, "kek_command") != 0) {
+        evidence_say(evidence, EVIDENCE_ATTENTION,
+                     "The master key of %s is on its machine. Show that it cannot be stolen "
+                     "together with the data.",
+                     member);
+    }
+}
+
+void evidence_of_encryption(struct evidence *evidence)
+{
+    evidence_say(
+        evidence, EVIDENCE_OK,
+        "Without the keys below, yes. Values, names of keys and logs are encrypted with AES-256, "
+        "on disks and in backups. There is no setting that turns this off. "
+        "Numbers and sizes of records show. A disk with its master key also opens the backups.");
+    list_keys(evidence, "Keys that open them", add_opener);
+}
+
+static void add_age(struct evidence *evidence, json_t *rows, const char *member,
+                    const Strongroom__V1__Key *key)
+{
+    evidence_row(rows, "{so so so so so so}", "member", evidence_text(member), "key",
+                 evidence_text(key->kind), "fingerprint", evidence_text(key->fingerprint), "state",
+                 evidence_text(key->state), "since", evidence_time(key->created_ms), "due",
+                 evidence_time(key->due_ms));
+    if (*key->obstacle != 0) {
+        evidence_say(evidence, EVIDENCE_ATTENTION,
+                     "The change of the %s key of %s does not go on: %s", key->kind, member,
+                     key->obstacle);
+    } else if (key->due_ms != 0 && key->due_ms < evidence->now_ms) {
+        evidence_say(evidence, EVIDENCE_ATTENTION, "The %s key of %s is overdue.", key->kind,
+                     member);
+    }
+}
+
+void evidence_of_keys(struct evidence *evidence)
+{
+    list_keys(evidence, "Keys", add_age);
+    evidence_qualify_audit(evidence);
+    evidence_entries(evidence, EVIDENCE_NODE_KEYS);
+    evidence_entries(evidence, EVIDENCE_ARCHIVE_KEYS);
+}
+
+void evidence_of_erasure(struct evidence *evidence)
+{
+    const Strongroom__V1__ErasureStatusResponse *status =
+        evidence_ask(evidence, "/strongroom.v1.Erasure/Status", NULL,
+                     &strongroom__v1__erasure_status_response__descriptor);
+    if (status == NULL) {
+        return;
+    }
+    const Strongroom__ErasureRecord *record = status->record;
+    if (record == NULL || record->n_patterns == 0) {
+        evidence_say(evidence, EVIDENCE_ATTENTION,
+                     "No subjects are named. A deleted record stays in backups until they expire.");
+        return;
+    }
+    evidence_row(evidence_table(evidence, "Subjects", "strongroom erase --status"), "{sI sI sI}",
+                 "with_a_key", (json_int_t)status->subjects, "erasures",
+                 (json_int_t)record->erasures, "complete", (json_int_t)record->completed);
+    if (record->completed < record->erasures) {
+        evidence_say(evidence, EVIDENCE_ATTENTION,
+                     "Erasures that are not complete: %" PRIu64
+                     ". The command says who may still have their keys.",
+                     record->erasures - record->completed);
+    }
+    evidence_qualify_audit(evidence);
+    evidence_entries(evidence, EVIDENCE_ERASURES);
+}

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What `strongroom evidence` says of losses: of a zone, and of the whole cluster.
+ */
+#include <string.h>
+
+#include "client/cli/evidence.h"
+
+/* A restore test that is older needs attention. */
+#define PROOF_DAYS_MAX 7
+
+/* The backup at @target that was tested last, with the result @proven; or NULL. */
+static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord *record,
+                                                 const char *target, bool proven)
+{
+    const Strongroom__OffsiteEntry *last = NULL;
+    for (size_t i = 0; record != NULL && i < record->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = record->entry[i];
+        if (strcmp(entry->target, target) == 0 && entry->proven == proven &&
+            entry->drilled_ms > (last != NULL ? last->drilled_ms : 0)) {
+            last = entry;
+        }
+    }
+    return last;
+}
+
+static void add_target(struct evidence *evidence, json_t *rows,
+                       const Strongroom__OffsiteRecord *record,
+                       const Strongroom__V1__OffsiteTarget *target)
+{
+    const Strongroom__OffsiteEntry *proof = last_test(record, target->name, true);
+    const Strongroom__OffsiteEntry *failure = last_test(record, target->name, false);
+    if (failure != NULL && (proof == NULL || failure->drilled_ms > proof->drilled_ms)) {
+        evidence_say(evidence, EVIDENCE_ATTENTION, "The last restore test at %s failed: %s",
+                     target->name, failure->drill_failure);
+    }
+    if (proof == NULL || proof->drilled_ms + PROOF_DAYS_MAX * EVIDENCE_DAY_MS < evidence->now_ms) {
+        evidence_say(evidence, EVIDENCE_ATTENTION,
+                     "No restore from %s was proven in the last %d days.", target->name,
+                     PROOF_DAYS_MAX);
+    } else if (proof->missing_ms != 0) {
+        evidence_say(evidence, EVIDENCE_ATTENTION, "The proven backup is missing at %s.",
+                     target->name);
+    }
+    if (proof != NULL) {
+        evidence_row(rows, "{so so sI sI sI so so}", "target", evidence_text(target->name),
+                     "proven", evidence_time(proof->drilled_ms), "took_ms",
+                     (json_int_t)proof->drill_duration_ms, "revision", (json_int_t)proof->revision,
+                     "bytes", (json_int_t)proof->size, "locked_until",
+                     evidence_time(proof->locked_until_ms), "restorable_until",
+                     evidence_time(target->restorable_until_ms));
+    }
+}
+
+void evidence_of_restores(struct evidence *evidence)
+{
+    const Strongroom__V1__OffsiteStatusResponse *status = evidence_ask(
+        evidence, "OffsiteStatus", NULL, &strongroom__v1__offsite_status_response__descriptor);
+    if (status == NULL) {
+        return;
+    }
+    if (status->n_targets == 0) {
+        evidence_say(evidence, EVIDENCE_ATTENTION, "The node that was asked makes no backups.");
+        return;
+    }
+    evidence_say(evidence, EVIDENCE_OK,
+                 "In a test, the cluster fetches a backup, restores it and compares the state. "
+                 "Whether people still have a recovery key, only strongroom drill shows.");
+    json_t *rows = evidence_table(evidence, "Restore tests", "strongroom snapshot list");
+    for (size_t i = 0; i < status->n_targets; i++) {
+        add_target(evidence, rows, status->record, status->targets[i]);
+    }
+}
+
+static void add_zone(struct evidence *evidence, json_t *rows, const char *zone)
+{
+    json_t *lost = json_array();
+    int voters = 0;
+    int left = 0;
+    for (size_t i = 0; i < evidence->members->n_members; i++) {
+        const Member *member = evidence->members->members[i];
+        bool is_voter = member->role == STRONGROOM__V1__ROLE__VOTER;
+        voters += is_voter;
+        if (strcmp(member->zone, zone) == 0) {
+            json_array_append_new(lost, evidence_text(member_name(member)));
+        } else {
+            left += is_voter && member->up && member->caught_up && !member->set_back;
+        }
+    }
+    evidence_row(rows, "{so so si si sb}", "zone", evidence_text(zone), "members", lost,
+                 "healthy_voters_left", left, "needed", voters / 2 + 1, "goes_on",
+                 left > voters / 2);
+    if (left <= voters / 2) {
+        evidence_say(evidence, EVIDENCE_ATTENTION, "Without zone \"%s\" the cluster stops.", zone);
+    }
+}
+
+void evidence_of_zones(struct evidence *evidence)
+{
+    const Members *members = evidence->members;
+    if (members->leader == 0 || !members->has_progress) {
+        evidence_say(evidence, EVIDENCE_ATTENTION, "The node that was asked hears from no leader.");
+        return;
+    }
+    json_t *rows = evidence_table(evidence, "Zones", "strongroom status");
+    for (size_t i = 0; i < members->n_members; i++) {
+        size_t first = 0;
+        while (strcmp(members->members[first]->zone, members->members[i]->zone) != 0) {
+            first++;
+        }
+        if (first == i) {
+            add_zone(evidence, rows, members->members[i]->zone);
+        }
+    }
+}

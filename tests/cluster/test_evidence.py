@@ -1,0 +1,261 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each line of the evidence page, against the thing that it speaks of.
+
+The tests share one cluster and one page. The last ones change the cluster.
+"""
+
+import datetime
+import hashlib
+import html.parser
+import json
+import os
+import pathlib
+import socket
+import ssl
+import subprocess
+import time
+
+import audited
+import erasing
+import pytest
+import search
+from cluster import PATIENCE_S, STRONGROOM, wait_for
+from command import told
+from cryptography import x509
+from settings import reload
+from test_restore import Shipped
+
+RECORD = "person/1/<script>'$(x)"
+VALUE = "a diagnosis that nobody may see"
+
+
+def seconds(text):
+    return datetime.datetime.fromisoformat(text).timestamp()
+
+
+class Page:
+    def __init__(self, cluster, *words, **options):
+        done = cluster.strongroom("evidence", "--json", *words, check=False, **options)
+        assert done.stdout, done.stderr
+        self.code = done.returncode
+        self.report = json.loads(done.stdout)
+        self.answers = {answer["id"]: answer for answer in self.report["answers"]}
+        self.tables = {table["title"]: table for answer in self.answers.values() for table in answer["tables"]}
+
+    def __getitem__(self, title):
+        return self.tables[title]["rows"]
+
+    def says(self, question, verdict, text):
+        answer = self.answers[question]
+        assert answer["verdict"] == verdict and text in str(answer["findings"]), answer["findings"]
+
+
+def add_users(cluster):
+    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
+                 "user grant-role app root", "user add ann", "role add carer", "user grant-role ann carer",
+                 "role grant-permission carer read person/1/ --prefix",
+                 "role grant-permission carer write a --end c", "auth enable"):
+        cluster.strongroom(*line.split(), env={"STRONGROOM_NEW_PASSWORD": "right"} if line.endswith("ann") else {})
+
+
+def as_ann(cluster, *words, password="right"):
+    return cluster.strongroom(*words, "--user", "ann", check=False, env={"STRONGROOM_PASSWORD": password})
+
+
+def change_master_key(node):
+    new = os.urandom(32).hex() + "\n"
+    node.kek_path.write_text(new + node.kek_path.read_text())
+    node.cluster.strongroom("key", "rewrap", nodes=[node])
+    node.kek_path.write_text(new)
+
+
+@pytest.fixture(scope="module")
+def there(tmp_path_factory):
+    made = Shipped(tmp_path_factory.mktemp("evidence"))
+    cluster = made.cluster
+    cluster.election_timeout_ms = 1000
+    cluster.storage["log_segment_bytes"] = 1 << 20
+    made.began = time.time()
+    try:
+        audited.configure(cluster.nodes)
+        erasing.start_with_subjects(cluster)
+        audited.wait_on(cluster)
+        add_users(cluster)
+        made.written = erasing.put(cluster.nodes[0], RECORD.encode(), VALUE.encode())
+        for key in (b"person/2/a", b"ward/unheard-of"):
+            erasing.put(cluster.nodes[0], key, VALUE.encode())
+        made.middle = time.time()
+        assert VALUE in as_ann(cluster, "get", RECORD).stdout
+        assert as_ann(cluster, "get", RECORD, password="wrong").returncode != 0
+        change_master_key(cluster.nodes[0])
+        cluster.strongroom("key", "rotate", "archive")
+        erasing.erase(cluster, "person/2/")
+        cluster.pki.client("lost")
+        cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
+        reload(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
+        made.wait_shipped()
+        wait_for(lambda: any(one["proven"] for one in told(cluster, "snapshot", "list")[0]), "a restore test")
+        yield made
+    finally:
+        cluster.close()
+
+
+@pytest.fixture(scope="module")
+def page(there):
+    def healthy():
+        made = Page(there.cluster, "--record", RECORD)
+        return made.answers["zones"]["verdict"] == "ok" and made
+    return wait_for(healthy, "a page on which all members are up")
+
+
+def test_disks_and_backups_need_the_keys_that_it_names(there, page):
+    assert int(page.report["cluster"], 16) == there.nodes[0].status().header.cluster_id
+    assert not search.in_directory(there.path, {"value": VALUE.encode(), "name": b"unheard-of"})
+    rows = {(row["member"], row["key"]): row for row in page["Keys that open them"]}
+    assert len(rows) == 6
+    for node in there.nodes:
+        assert rows[node.name, "master"]["source"] == "kek_file" and search.data_keys(node)
+        assert rows[node.name, "recovery"]["source"] == str(there.path / "recovery.pub")
+        page.says("encryption", "attention", f"master key of {node.name} is on its machine")
+    assert len({row["fingerprint"] for row in rows.values()}) == 4
+    assert page.code == 4
+    there.cluster.strongroom("drill", "--from", there.url, "--recovery-key", there.key)
+
+
+def test_the_log_has_its_heads(there, page):
+    page.says("log", "ok", "whole")
+    assert {row["source"] for row in page["Copies"]} == {node.endpoint for node in there.nodes}
+    for row in page["Copies"]:
+        assert row["first"] == 1
+        audited.verify(there.cluster, "--anchor", row["head"], "--signed-by", row["signed_by"])
+    [policy] = page["Policy"]
+    assert policy["reads_recorded_below"] == ["person/"] and policy["kept_for_days"] // 365 == 6
+    assert "person/" in page["Additions to the policy"][0]["detail"] and not page["Replacements of the policy"]
+
+
+def test_who_touched_and_who_failed(there, page):
+    touches = [row for row in page["Calls"] if row["keys"][0].get("key") == RECORD]
+    assert [(row["operation"], row["user"]) for row in touches] == [("put", "app"), ("range", "ann")]
+    assert touches[0]["revision"] == there.written
+    assert [(row["user"], row["certificate"]) for row in page["Failed logins"]] == [("ann", "app")]
+    since = datetime.datetime.fromtimestamp(there.middle, datetime.UTC).isoformat(timespec="milliseconds")
+    assert "put" not in [row["operation"] for row in Page(there.cluster, "--record", RECORD, "--since", since)["Calls"]]
+    wider = Page(there.cluster, "--prefix", "ward/", "--since", "2001-01-01T00:00:00Z")
+    wider.says("record", "attention", "who read it is not known")
+    wider.says("logins", "unknown", "says nothing of the time before")
+
+
+def test_the_proven_backup_is_at_the_target(there, page):
+    [row] = page["Restore tests"]
+    assert page.answers["restores"]["verdict"] == "ok" and row["locked_until"] is None
+    assert row["bytes"] in [path.stat().st_size for path in there.target.glob(f"*/snapshots/*-{row['revision']}.*")]
+    assert (round(seconds(row["proven"]) * 1000), row["took_ms"]) in [
+        (one["drilled_ms"], one["drill_duration_ms"]) for one in told(there.cluster, "snapshot", "list")[0]]
+    assert there.middle < seconds(row["restorable_until"]) < time.time()
+
+
+def test_only_the_keys_that_were_changed_are_new(there, page):
+    active = [row for row in page["Keys"] if row["state"] == "active" and row["key"] != "recovery"]
+    assert len(active) == 9
+    for row in active:
+        is_new = row["key"] == "archive" or (row["member"], row["key"]) == (there.nodes[0].name, "master")
+        assert there.began < seconds(row["since"]) and (seconds(row["since"]) > there.middle) == is_new, row
+    assert "keys.rewrap" in [row["operation"] for row in page["Changes of keys"]]
+    assert len(page["Changes of the archive secret"]) == 1
+
+
+def test_the_erased_person_is_gone(there, page):
+    assert page["Subjects"] == [{"with_a_key": 1, "erasures": 1, "complete": 1}]
+    assert [row["keys"][0]["key"] for row in page["Erasures"] if row["operation"] == "erasure.erase"] == ["person/2/"]
+    assert there.cluster.strongroom("get", "person/2/a", check=False).returncode == 3
+
+
+def test_users_can_do_what_it_says(there, page):
+    assert [tuple(row.values()) for row in page["Permissions"]] == [
+        ("ann", "carer", "write", "end", "a", "c"), ("ann", "carer", "read", "prefix", "person/1/", None),
+        ("app", "root", "readwrite", "all"), ("root", "root", "readwrite", "all")]
+    assert as_ann(there.cluster, "put", "b", "x").returncode == 0
+    for words in (("get", "b"), ("put", "c", "x"), ("put", "person/1/b", "x")):
+        assert "permission denied" in as_ann(there.cluster, *words).stderr
+    hers = Page(there.cluster, "--user", "ann", env={"STRONGROOM_PASSWORD": "right"})
+    for question in ("encryption", "log", "keys", "logins", "access", "tls", "erasure"):
+        assert hers.answers[question]["verdict"] == "unknown"
+
+
+def test_ports_speak_what_it_says(there, page):
+    certificates = {use: row for row in page["Certificates"] for use in row["used"]}
+    ca = ssl.PEM_cert_to_DER_cert(there.cluster.pki.read("ca.crt").decode())
+    assert len(page["Ports"]) == 9
+    for row in page["Ports"]:
+        host, port = row["address"].split(":")
+        with socket.create_connection((host, int(port)), PATIENCE_S) as plain:
+            if row["versions"] == ["no TLS"]:
+                plain.sendall(b"GET /livez HTTP/1.0\r\n\r\n")
+                assert plain.recv(4) == b"HTTP"
+                continue
+            context = there.cluster.tls_context(alpn=("h2",) if "client" in row["port"] else ())
+            with context.wrap_socket(plain, server_hostname=host) as stream:
+                assert [stream.version()] == row["versions"] and stream.cipher()[0] in row["suites"]
+                for use, der in ((row["port"], stream.getpeercert(True)), (f"CA of {row['port']}", ca)):
+                    real, said = x509.load_der_x509_certificate(der), certificates[use]
+                    assert said["sha256"] == hashlib.sha256(der).hexdigest()
+                    assert said["subject"] == real.subject.rfc4514_string()
+                    assert said["issuer"] == real.issuer.rfc4514_string()
+                    assert said["ends"] == real.not_valid_after.isoformat() + "Z"
+    [row] = page["Revocation lists"]
+    real = x509.load_pem_x509_crl(there.cluster.pki.read("ca.crl"))
+    assert (row["revoked"], row["ends"]) == (len(real), real.next_update.isoformat() + "Z")
+
+
+def test_its_commands_show_the_same(there, page):
+    for title, table in page.tables.items():
+        is_search = "audit search" in table["command"]
+        env = {**there.cluster.environment(), "PATH": f"{pathlib.Path(STRONGROOM).parent}:{os.environ['PATH']}",
+               "ADDRESS": page["Ports"][0]["address"],
+               "FILE": there.cluster.pki.path("ca.crt" if title == "Certificates" else "ca.crl")}
+        done = subprocess.run(["bash", "-ec", table["command"] + " --json" * is_search], env=env, text=True,
+                              capture_output=True, timeout=PATIENCE_S, check=title != "Ports")
+        if is_search:
+            assert [json.loads(line) for line in done.stdout.splitlines()][:len(page[title])] == page[title]
+        else:
+            assert done.stdout or "TLSv1.3" in done.stderr
+
+
+def test_people_get_the_same_and_no_markup_of_a_client(there, page):
+    tags, texts = set(), []
+    parser = html.parser.HTMLParser()
+    parser.handle_starttag, parser.handle_data = lambda tag, _: tags.add(tag), texts.append
+    made = {form: there.cluster.strongroom("evidence", "--record", RECORD, "-o", form, check=False).stdout
+            for form in ("html", "text")}
+    (there.path / "evidence.html").write_text(made["html"])
+    parser.feed(made["html"])
+    assert "script" not in tags and "table" in tags
+    for text in ("".join(texts), made["text"]):
+        assert RECORD in text and VALUE not in text
+        assert all(table["command"] in text for table in page.tables.values())
+        assert all(row["sha256"] in text for row in page["Certificates"])
+
+
+def test_zones_are_lost_as_it_says(there, page):
+    cluster, (first, second, third) = there.cluster, there.nodes
+    assert [tuple(row.values()) for row in page["Zones"]] == [(node.zone, [node.name], 2, 2, True) for node in there.nodes]
+    third.kill()
+    wait_for(lambda: cluster.strongroom("put", "a", "b", check=False).returncode == 0, "a write without a zone")
+
+    def noticed():
+        made = Page(cluster, "--timeout", "2")
+        return "Zones" in made.tables and [row["goes_on"] for row in made["Zones"]] == [False, False, True] and made
+    now = wait_for(noticed, "the page to know of the loss")
+    now.says("zones", "attention", f'"{second.zone}" the cluster stops')
+    now.says("tls", "unknown", f"Member {third.name} did not tell")
+    assert now.answers["log"]["verdict"] == "unknown"
+    second.kill()
+    assert cluster.strongroom("put", "a", "b", "--timeout", "1", nodes=[first], check=False).returncode != 0
+
+
+def test_what_is_not_set_up_needs_attention(one_node):
+    page = Page(one_node)
+    for question, text in (("log", "audit is off"), ("logins", "audit is off"), ("restores", "no backups"),
+                           ("zones", "stops"), ("access", "Authentication is off"), ("erasure", "No subjects")):
+        page.says(question, "attention", text)
+    assert "Failed logins" not in page.tables
