@@ -67,7 +67,7 @@ static struct strongroom *new_client(void)
     }
     struct sr_list *lists[] = {&client->active,  &client->sendable,    &client->delayed,
                                &client->chores,  &client->completions, &client->spare,
-                               &client->keepers, &client->waiters};
+                               &client->keepers, &client->waiters,     &client->renewals};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
     }

@@ -62,6 +62,7 @@ struct strongroom {
     uint64_t next_id;
     size_t stream_count;
     struct sr_list keepers;
+    struct sr_list renewals; /* calls that will start a keeper for a known lease */
     size_t keeper_count;
     size_t revoke_count; /* of leases that are revoked in the background */
 

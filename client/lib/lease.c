@@ -65,6 +65,28 @@ enum strongroom_code strongroom_lease_grant(struct strongroom *client, int64_t t
     return call_run(client, call, ret);
 }
 
+struct renewal {
+    struct sr_list link;
+    struct call *call;
+    int64_t lease;
+};
+
+static void end_renewal(struct call *call)
+{
+    sr_list_remove(&((struct renewal *)call->task)->link);
+    sr_free(call->task);
+}
+
+/* Stop the keeper of @lease, and let no renewal that is on its way start another. */
+static void give_up(struct strongroom *client, int64_t lease)
+{
+    keeper_stop(client, lease);
+    sr_list_each (at, &client->renewals) {
+        struct renewal *renewal = sr_container(at, struct renewal, link);
+        renewal->call->flags |= renewal->lease == lease ? STRONGROOM_NO_RENEWAL : 0;
+    }
+}
+
 static void on_first_renewal(struct call *call)
 {
     if (keeper_take_renewal(call)) {
@@ -79,8 +101,16 @@ enum strongroom_code strongroom_lease_renew(struct strongroom *client, int64_t l
                                             const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
-    if (call != NULL) {
+    struct renewal *renewal = call == NULL ? NULL : sr_try_alloc(sizeof(*renewal));
+    if (renewal != NULL) {
+        *renewal = (struct renewal){.call = call, .lease = lease};
+        sr_list_init(&renewal->link);
+        sr_list_append(&client->renewals, &renewal->link);
+        call->task = renewal;
+        call->cleanup = end_renewal;
         keeper_renew(call, lease, on_first_renewal);
+    } else if (call != NULL) {
+        call_lacks_memory(call);
     }
     return call_run(client, call, ret);
 }
@@ -99,7 +129,7 @@ static void on_abandoned(struct call *call)
 
 void lease_abandon(struct strongroom *client, int64_t lease)
 {
-    keeper_stop(client, lease);
+    give_up(client, lease);
     struct call *call = client->revoke_count < ABANDONED_MAX ? call_new(client, NULL) : NULL;
     if (call != NULL) {
         client->revoke_count++;
@@ -122,7 +152,7 @@ enum strongroom_code strongroom_lease_revoke(struct strongroom *client, int64_t 
 {
     struct call *call = call_begin(client, &options);
     if (client != NULL) {
-        keeper_stop(client, lease);
+        give_up(client, lease);
     }
     if (call != NULL) {
         send_revoke(call, lease, CALL_WRITE, on_revoked);

@@ -6,6 +6,20 @@
 
 #include <pthread.h>
 
+TEST(a_renewal_on_its_way_does_not_keep_what_is_revoked)
+{
+    struct strongroom *client = open_with((struct strongroom_config){.own_loop = true});
+    struct outcome renewed = {0};
+    EXPECT(OK, lease_grant, client, 600, NULL);
+    int64_t lease = last->lease;
+    EXPECT(OK, lease_renew, client, lease, INTO(renewed));
+    EXPECT(OK, lease_info, client, lease, NULL);
+    EXPECT(OK, lease_revoke, client, lease, NULL);
+    WAIT_UNTIL((strongroom_dispatch(client), renewed.count == 1));
+    assert_int_equal(strongroom_lease_left_ms(client, lease), 0);
+    strongroom_close(client);
+}
+
 TEST(a_lease_lives_while_it_is_kept)
 {
     EXPECT(OK, lease_grant, db, 4, NULL);
@@ -163,6 +177,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RUN(a_lease_lives_while_it_is_kept),
+        RUN(a_renewal_on_its_way_does_not_keep_what_is_revoked),
         RUN(a_lock_goes_in_order_and_fences),
         RUN(who_waits_learns_that_its_lease_has_ended),
         RUN(who_closes_leaves_the_queue),
