@@ -147,8 +147,9 @@ static void add_port(struct evidence *evidence, const struct tls_tables *tables,
 void evidence_of_tls(struct evidence *evidence)
 {
     struct tls_tables tables;
-    tables.ports = evidence_table(evidence, "Ports",
-                                  "openssl s_client -connect $ADDRESS -alpn h2 -brief </dev/null");
+    tables.ports = evidence_table(
+        evidence, "Ports",
+        "openssl s_client -connect $ADDRESS -alpn h2,strongroom-peer,http/1.1 -brief </dev/null");
     tables.certificates = evidence_table(
         evidence, "Certificates",
         "openssl x509 -in $FILE -noout -subject -issuer -enddate -fingerprint -sha256");

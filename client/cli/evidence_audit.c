@@ -18,7 +18,7 @@ static const struct {
     [EVIDENCE_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.adopt"}},
     [EVIDENCE_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_refused = true}},
     [EVIDENCE_UNRECORDED] = {"Refusals that were only counted", {.operation = "audit.left_out"}},
-    [EVIDENCE_NODE_KEYS] = {"Changes of keys", {.operation = "keys"}},
+    [EVIDENCE_NODE_KEYS] = {"Changes of keys, and refused calls", {.operation = "keys"}},
     [EVIDENCE_ARCHIVE_KEYS] = {"Changes of the archive secret", {.operation = "offsite.reseal"}},
     [EVIDENCE_ERASURES] = {"Erasures", {.operation = "erasure"}},
 };

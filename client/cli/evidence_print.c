@@ -7,6 +7,8 @@
 
 #include "client/cli/evidence.h"
 
+#define SHORT_CELL_BYTES 24 /* a time fits; what is longer may be broken anywhere */
+
 /* What stands before and after each kind of thing. */
 struct form {
     bool is_html;
@@ -33,9 +35,11 @@ static const char page_head[] =
     "h3{margin:.9em 0 0;font-size:1em}p{margin:.3em 0}div{overflow-x:auto}\n"
     "table{border-collapse:collapse;font-size:.87em}th{background:#8882}\n"
     "th,td{border:1px solid #8886;padding:.2em .5em;text-align:left;vertical-align:top}\n"
+    "td{white-space:nowrap}.long{white-space:normal;overflow-wrap:anywhere;min-width:9em}\n"
     "b{font-size:13px;padding:.1em .5em;border-radius:.3em;color:#fff;background:#555}\n"
     ".ok{background:#17672e}.attention{background:#a8260f}\n"
-    "@media print{td{overflow-wrap:anywhere}b{color:#000;background:none!important;border:1px "
+    "@media print{td,.long{white-space:normal;overflow-wrap:anywhere;min-width:0}\n"
+    "b{color:#000;background:none!important;border:1px "
     "solid}}\n"
     "</style>\n";
 
@@ -120,7 +124,8 @@ static void print_html_rows(const json_t *rows, const char *const *columns, size
         struct sr_buf escaped = {0};
         describe(json_object_get(json_array_get(rows, i / count), columns[i % count]), &cell);
         text_escape(text_of(&cell), false, &escaped);
-        fputs(i % count == 0 ? "\n<tr><td>" : "<td>", stdout);
+        fputs(i % count == 0 ? "\n<tr>" : "", stdout);
+        fputs(cell.size > SHORT_CELL_BYTES ? "<td class=long>" : "<td>", stdout);
         print_bytes(&html, text_of(&escaped));
         sr_buf_close(&cell);
         sr_buf_close(&escaped);

@@ -65,7 +65,7 @@ def as_ann(cluster, *words, password="right"):
 def change_master_key(node):
     new = os.urandom(32).hex() + "\n"
     node.kek_path.write_text(new + node.kek_path.read_text())
-    node.cluster.strongroom("key", "rewrap", nodes=[node])
+    node.cluster.strongroom("key", "rewrap", node.name)
     node.kek_path.write_text(new)
 
 
@@ -160,7 +160,7 @@ def test_only_the_keys_that_were_changed_are_new(there, page):
     for row in active:
         is_new = row["key"] == "archive" or (row["member"], row["key"]) == (there.nodes[0].name, "master")
         assert there.began < seconds(row["since"]) and (seconds(row["since"]) > there.middle) == is_new, row
-    assert "keys.rewrap" in [row["operation"] for row in page["Changes of keys"]]
+    assert "keys.rewrap" in [row["operation"] for row in page["Changes of keys, and refused calls"]]
     assert len(page["Changes of the archive secret"]) == 1
 
 
@@ -193,7 +193,7 @@ def test_ports_speak_what_it_says(there, page):
                 plain.sendall(b"GET /livez HTTP/1.0\r\n\r\n")
                 assert plain.recv(4) == b"HTTP"
                 continue
-            context = there.cluster.tls_context(alpn=("h2",) if "client" in row["port"] else ())
+            context = there.cluster.tls_context(alpn=("h2", "strongroom-peer"))
             with context.wrap_socket(plain, server_hostname=host) as stream:
                 assert [stream.version()] == row["versions"] and stream.cipher()[0] in row["suites"]
                 for use, der in ((row["port"], stream.getpeercert(True)), (f"CA of {row['port']}", ca)):
@@ -227,7 +227,6 @@ def test_people_get_the_same_and_no_markup_of_a_client(there, page):
     parser.handle_starttag, parser.handle_data = lambda tag, _: tags.add(tag), texts.append
     made = {form: there.cluster.strongroom("evidence", "--record", RECORD, "-o", form, check=False).stdout
             for form in ("html", "text")}
-    (there.path / "evidence.html").write_text(made["html"])
     parser.feed(made["html"])
     assert "script" not in tags and "table" in tags
     for text in ("".join(texts), made["text"]):
@@ -254,6 +253,7 @@ def test_zones_are_lost_as_it_says(there, page):
 
 
 def test_what_is_not_set_up_needs_attention(one_node):
+    one_node.start()
     page = Page(one_node)
     for question, text in (("log", "audit is off"), ("logins", "audit is off"), ("restores", "no backups"),
                            ("zones", "stops"), ("access", "Authentication is off"), ("erasure", "No subjects")):
