@@ -30,6 +30,7 @@ static const char *const live[] = {
     "storage.keep_history_",
     "storage.scrub_",
     "audit.",
+    "erasure.",
     "login.",
     "image.",
     "offsite",

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import signal
 
 import audited
 import messages
@@ -16,9 +17,10 @@ from erasing import (ask, erase, put, records, start_with_subjects, status, ther
 from faults import give_clocks, set_clock
 from investigator import Investigator, derive
 from runbook import Runbook
+from settings import SOAK, reload
 from test_restore import listing
+from test_seal import unseal, wait_sealed
 
-SOAK = "STRONGROOM_SOAK" in os.environ
 HER = b"person/4711/"
 SECRET = b"diagnosis of 4711"
 
@@ -96,6 +98,16 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
         assert records(node) == records(node, revision=last) == others(states[last])
         assert not traces or search.in_memory(node.process.pid, keys) == {}
 
+    if traces:  # a seal also wipes everybody else's keys, and what lies in freed memory
+        kept = {"a kept key": before.opens(b"person/0/")[b"notes of 0"], "seed": needles["seed"]}
+        assert "a kept key" in search.in_memory(here[0].process.pid, kept)
+        here[0].process.send_signal(signal.SIGUSR2)
+        wait_sealed(here[0])
+        wait_for(lambda: not search.in_memory(here[0].process.pid, kept), "its memory to be wiped")
+        unseal(here[0])
+        cluster.wait_ready()
+        assert records(here[0]) == others(states[last])
+
     asked, completed = [entry for entry in audited.search(cluster, "--key", HER.decode() + "notes")
                         if entry["operation"].startswith("erasure")]
     assert asked["operation"] == "erasure.erase" and "article 17" in asked["detail"]
@@ -135,8 +147,8 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     cluster.start()
     put(node, HER + b"old", b"from before the pattern")
     there.wait_shipped()
-    assert node.stop() == 0
-    start_with_subjects(cluster)  # the only full backup knows no pattern
+    reload(node, {"erasure.subjects": ["person/*/"]})  # the only full backup knows no pattern
+    wait_for(lambda: status(node).record.patterns, "the pattern")
     put(node, HER + b"notes", SECRET)
     put(node, b"person/1/notes", b"one")
     put(node, b"ward/1", b"nobody's")
@@ -176,8 +188,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     second.write_bytes(new_keys)
 
     assert restore_anew(there).returncode == 0
-    node.subjects = None  # the patterns come with the state
-    assert records(there.start(section)) == state
+    assert records(there.start(section)) == state  # the patterns come with it
     there.wait_shipped()
     erase(cluster, "person/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")

@@ -204,7 +204,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     first.kill()
     first.data_dir.rename(first.dir / "restored")
     cluster.strongroom("recover", "--config", first.config_path, "--survivor",
-                       f"{first.dir}/old={first.kek_path}")
+                       f"{first.dir}/old={first.kek_path}", "--i-know-they-are-gone")
     assert is_whole(there.start())
     wait_for(lambda: status(first).record.former_clusters, "the record to be its own")
     assert erase(cluster, next(iter(kept)).decode())["had_key"]
