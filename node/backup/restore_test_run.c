@@ -144,6 +144,16 @@ static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRe
     return status;
 }
 
+/* Whether the target is about to lose an erased key. A test would bring that back to this node. */
+static bool is_erasing(const struct restore_test_job *job)
+{
+    Strongroom__ErasureRecord *record = sr_store_erasure(job->tests->options.store);
+    const Strongroom__ErasureTarget *target = sr_erasure_target(record, job->config->name);
+    bool is = target->destroyed < record->erasures && target->problem[0] == 0;
+    sr_erasure_free(record);
+    return is;
+}
+
 void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
                       const Strongroom__OffsiteEntry *entry)
 {
@@ -152,9 +162,16 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRec
     if (restore_test_take(job, record, entry)) {
         return;
     }
+    struct sr_subjects *subjects = sr_store_subjects(job->tests->options.store);
+    sr_subjects_lend(subjects);
+    if (is_erasing(job)) {
+        sr_subjects_take_back(subjects);
+        return;
+    }
     sr_gauge_set(&job->metrics.drilling, 1);
     int status = test_backup(job, record, entry, &tested, &err);
     sr_gauge_set(&job->metrics.drilling, 0);
+    sr_subjects_take_back(subjects);
     if (status == SR_OK) {
         note(job, tested);
         publish_result(job, entry, tested);

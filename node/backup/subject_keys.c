@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One round compares the target with one point of this node's state. Objects of other clusters are
- * never removed: a cluster that was restored as a test must not take the keys of the real one.
+ * One round compares the target with one point of this node's state. Members whose recovery keys
+ * differ each keep an object of their own, so that no one configuration decides who can restore.
  */
 #include "node/backup/subject_keys.h"
 
@@ -13,26 +13,11 @@
 #include "base/log.h"
 #include "base/secret.h"
 #include "node/backup/job_internal.h"
+#include "node/backup/subject_keys_internal.h"
 #include "storage/state/backups.h"
 
 /* A round that erasures or another member have overtaken begins again. */
 #define ROUNDS_MAX 8
-/* Unfinished uploads that are older than this belong to nobody any more. */
-#define CLEAN_AGE_MS UINT64_C(86400000)
-
-struct round {
-    struct sr_key_keeper *keeper;
-    struct sr_target *place;
-    bool thorough;
-    bool is_overtaken;
-    Strongroom__ErasureRecord *record;
-    struct sr_key_holders holders; /* before the target was listed */
-    struct sr_archive_secret *secret;
-    Strongroom__OffsiteRecord *catalogue;
-    char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    struct sr_subject_keys_name wanted;
-    struct sr_subject_keys_list list;
-};
 
 static int overtaken(struct round *round, struct sr_err *err)
 {
@@ -60,8 +45,8 @@ static int begin_round(struct round *round, struct sr_err *err)
     sr_fingerprint(round->secret->public_key, round->fingerprint);
     round->wanted.lineage = round->record->lineage;
     round->wanted.cluster_id = context->cluster_id;
-    round->wanted.sealing =
-        sr_get_u64(key) ^ sr_get_u64(round->secret->kek_id) ^ sr_get_u64(context->keys);
+    round->wanted.sealing = (uint64_t)sr_get_u32(context->keys) << 32 |
+                            (sr_get_u32(key) ^ sr_get_u32(round->secret->kek_id));
     sr_secret_wipe(key, sizeof(key));
     sr_subject_keys_name(&round->wanted);
     status = round->keeper->probed ? SR_OK : sr_target_probe(round->place, false, err);
@@ -93,15 +78,16 @@ static int read_back(struct round *round, const struct sr_subject_keys_name *nam
 static int find_newest(struct round *round, struct sr_err *err)
 {
     struct sr_key_keeper *keeper = round->keeper;
-    int status = sr_subject_keys_list(round->place, round->wanted.lineage, &round->list, err);
+    int status = round_list(round, err);
     for (size_t i = round->list.count; status == SR_OK && i > 0; i--) {
         const struct sr_subject_keys_name *name = &round->list.names[i - 1];
-        if (name->cluster_id != round->wanted.cluster_id ||
-            name->point.epoch < round->wanted.point.epoch) {
+        if (!round_owns(round, name) || name->point.epoch < round->wanted.point.epoch ||
+            (round->is_held &&
+             (name->sealing != round->wanted.sealing || name->index > round->wanted.index))) {
             continue;
         }
         /* Nothing is removed on the strength of an earlier reading. */
-        bool is_known = !round->thorough && (round->list.count == 1 || keeper->is_locked) &&
+        bool is_known = !round->thorough && (!round_has_older(round) || keeper->is_locked) &&
                         strcmp(name->text, keeper->there.text) == 0;
         int read = is_known ? SR_OK : read_back(round, name, err);
         if (read != SR_CORRUPT && read != SR_LIMIT) {
@@ -115,6 +101,9 @@ static int find_newest(struct round *round, struct sr_err *err)
 static bool will_do(const struct round *round)
 {
     const struct sr_subject_keys_name *there = &round->keeper->there;
+    if (there->point.epoch > round->wanted.point.epoch) {
+        return true; /* round_list has seen that this member has got there meanwhile */
+    }
     return there->point.epoch == round->wanted.point.epoch &&
            there->sealing == round->wanted.sealing &&
            (!round->thorough || round->keeper->is_locked ||
@@ -136,6 +125,8 @@ static int put_wanted(struct round *round, struct sr_err *err)
     if (status == SR_OK) {
         status = sr_target_put_bytes(round->place, round->wanted.text, file.data, file.size,
                                      &options, err);
+        status =
+            status == SR_NOT_FOUND ? overtaken(round, err) : status; /* another one has tidied */
     }
     sr_buf_wipe(&file);
     round->keeper->there = (struct sr_subject_keys_name){0};
@@ -144,43 +135,6 @@ static int put_wanted(struct round *round, struct sr_err *err)
         return sr_err_set(err, SR_CORRUPT, "%s does not read back", round->wanted.text);
     }
     return status;
-}
-
-/* ---- The others ---- */
-
-/* Remove the objects of round->list that are older than keeper->there. What stays is a @problem. */
-static void remove_older(struct round *round, struct sr_target *target, struct sr_err *problem)
-{
-    bool goes_on = true;
-    for (size_t i = 0; i < round->list.count; i++) {
-        const struct sr_subject_keys_name *name = &round->list.names[i];
-        struct sr_err err = {0};
-        if (name->cluster_id != round->wanted.cluster_id) {
-            (void)sr_err_set(problem, SR_EXISTS,
-                             "the related cluster %016" PRIx64 " has keys there, too: %s/%s",
-                             name->cluster_id, sr_target_title(target), name->text);
-        } else if (goes_on && strcmp(name->text, round->keeper->there.text) < 0) {
-            int status = sr_target_remove(target, name->text, &err);
-            goes_on = status == SR_OK || status == SR_NOT_FOUND;
-            if (!goes_on) {
-                (void)sr_err_set(problem, status, "old keys stay: %s", err.text);
-            }
-        }
-    }
-}
-
-static void sweep(struct round *round, struct sr_err *problem)
-{
-    struct sr_key_keeper *keeper = round->keeper;
-    remove_older(round, round->place, problem);
-    if (round->thorough) {
-        (void)sr_target_clean(round->place, "subjects/", CLEAN_AGE_MS, NULL, NULL);
-    }
-    /* They may have lain beside the backups before. */
-    if (keeper->apart != NULL && sr_subject_keys_list(keeper->target, round->wanted.lineage,
-                                                      &round->list, problem) == SR_OK) {
-        remove_older(round, keeper->target, problem);
-    }
 }
 
 /* Tell the cluster what is new. @problem with a status: older keys may still be there. */
@@ -233,10 +187,10 @@ static int run_round(struct round *round, struct sr_err *err)
         status = put_wanted(round, err);
     }
     if (status == SR_OK) {
-        sweep(round, &problem);
+        round_sweep(round, &problem);
         status = will_do(round) ? SR_OK : overtaken(round, err);
     }
-    if (!round->is_overtaken && status != SR_CLOSED) {
+    if ((!round->is_overtaken || round->is_last) && status != SR_CLOSED) {
         report(round, status == SR_OK ? problem : *err);
     }
     return status;
@@ -248,17 +202,19 @@ int sr_key_keeper_ensure(struct sr_key_keeper *keeper, bool thorough, struct sr_
     for (int tries = 1;; tries++) {
         struct round round = {.keeper = keeper,
                               .place = keeper->apart != NULL ? keeper->apart : keeper->target,
+                              .is_last = tries == ROUNDS_MAX,
                               .thorough = thorough};
         sr_subjects_lend(sr_store_subjects(store));
         round.record = sr_store_erasure_at(store, &round.wanted.point, &round.wanted.index);
         int status = round.wanted.point.epoch == 0 ? SR_OK : run_round(&round, err);
         sr_subjects_take_back(sr_store_subjects(store));
+        keeper->seen_epoch = status == SR_OK ? round.wanted.point.epoch : keeper->seen_epoch;
         keeper->serves_index = status == SR_OK ? round.wanted.index : 0;
         sr_free(round.list.names);
         strongroom__offsite_record__free_unpacked(round.catalogue, NULL);
         sr_archive_secret_free(round.secret);
         sr_erasure_free(round.record);
-        if (!round.is_overtaken || tries == ROUNDS_MAX) {
+        if (!round.is_overtaken || round.is_last) {
             return status == SR_OK ? SR_OK : sr_err_prefix(err, "the subjects' keys");
         }
         job_pause();
@@ -270,8 +226,8 @@ bool sr_key_keeper_is_behind(const struct sr_key_keeper *keeper, uint64_t index)
     return index > keeper->serves_index;
 }
 
-/* Whether the cluster waits for this target. @ret_alone: it has no other member. @ret_has_failed:
- * the last round had a problem. */
+/* Whether the cluster waits for this target, or this member has not looked since an erasure.
+ * @ret_alone: it has no other member. @ret_has_failed: the last round had a problem. */
 static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool *ret_has_failed)
 {
     struct sr_store *store = keeper->context->store;
@@ -279,7 +235,8 @@ static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool
     const Strongroom__ErasureTarget *target = sr_erasure_target(record, keeper->config->name);
     struct sr_key_holders holders = {0};
     *ret_has_failed = target->problem[0] != 0;
-    if (target->settled < record->erasures || *ret_has_failed) {
+    if (target->settled < record->erasures || *ret_has_failed ||
+        keeper->seen_epoch < record->key_epoch) {
         sr_erasure_holders(store, record, &holders);
     }
     bool is_holder = false;
@@ -288,8 +245,9 @@ static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool
             holders.list[i].member == 0 && strcmp(holders.list[i].name, keeper->config->name) == 0;
     }
     *ret_alone = holders.list[1].member == 0;
-    bool is = is_holder && (target->destroyed < record->erasures ||
-                            target->settled < holders.on_members || *ret_has_failed);
+    bool is = is_holder &&
+              (target->destroyed < record->erasures || target->settled < holders.on_members ||
+               *ret_has_failed || (keeper->seen_epoch < record->key_epoch && record->erasures > 0));
     sr_erasure_free(record);
     return is;
 }

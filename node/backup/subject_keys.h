@@ -24,6 +24,8 @@ struct sr_key_keeper {
     uint64_t serves_index;             /* it has the keys of all backups up to this index */
     bool is_locked;                    /* by the bucket */
     bool probed;
+    bool has_looked;     /* for backups that this cluster does not remember */
+    uint32_t seen_epoch; /* of the last good round */
     uint64_t
         due_ns; /* when this member takes on what the cluster waits for; 0: it waits for nothing */
 };

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -70,8 +71,7 @@ static bool has_file(const struct sr_controller_loop_options *node, const char *
 static const char *what_is_left(const struct sr_eraser *eraser,
                                 const struct sr_controller_loop_options *node, uint64_t key_index)
 {
-    static const char *const states[] = {"incoming/state/data.mdb", "replaced",
-                                         "drill/state/data.mdb"};
+    static const char *const states[] = {"incoming/state/data.mdb", "replaced"};
     bool are_destroyed =
         sr_subjects_are_destroyed(sr_store_subjects(node->store), eraser->key_epoch);
     /* A copy of the state for new data keys holds the log until it has applied the erasure. */
@@ -84,7 +84,7 @@ static const char *what_is_left(const struct sr_eraser *eraser,
             return states[i];
         }
     }
-    return are_destroyed ? NULL : "state, or an upload";
+    return are_destroyed ? NULL : "state, an upload, or a restore test";
 }
 
 static void confirm(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
@@ -115,6 +115,20 @@ static void confirm(struct sr_eraser *eraser, const struct sr_controller_loop_op
     }
 }
 
+/* A target counts from its first backup on. Before, it may have the keys of a former cluster. */
+static bool knows_targets(const struct sr_config_offsite *offsite,
+                          const struct sr_key_holders *holders)
+{
+    unsigned known = 0;
+    for (unsigned i = 0; offsite != NULL && i < offsite->targets_count; i++) {
+        for (size_t k = 0; k < holders->count; k++) {
+            known += holders->list[k].member == 0 &&
+                     strcmp(holders->list[k].name, offsite->targets[i].name) == 0;
+        }
+    }
+    return offsite == NULL || known == offsite->targets_count;
+}
+
 /* One command for each, so that the audit log has the completion under the name of its subject. */
 static void complete(const struct sr_controller_loop_options *node,
                      const Strongroom__ErasureRecord *record)
@@ -123,6 +137,9 @@ static void complete(const struct sr_controller_loop_options *node,
     Strongroom__ErasureEntry unlisted = STRONGROOM__ERASURE_ENTRY__INIT;
     struct sr_key_holders holders;
     sr_erasure_holders(node->store, record, &holders);
+    if (!knows_targets(node->config->offsite, &holders)) {
+        return;
+    }
     unlisted.number = holders.everywhere;
     change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE;
     for (uint64_t i = 0, done = record->completed; done < holders.everywhere; i++) {

@@ -22,6 +22,7 @@ struct sweep {
     struct sr_staged *staged;
     struct sr_store *store;
     struct sr_subject_patterns patterns;
+    bool has_keyless; /* versions, live or not */
     struct sr_buf plain;
     struct sr_buf doomed; /* names, each behind its size u16 */
 
@@ -81,6 +82,7 @@ static int look_at(struct sweep *sweep, const struct sr_events *event, struct sr
         return SR_OK;
     }
 
+    sweep->has_keyless |= verdict == SR_KEY;
     int status = sr_view_get(event->view, event->key, INT64_MAX, &live, err);
     if (status == SR_OK && live.mod_revision == event->version.mod_revision) {
         sr_buf_append_u16(&sweep->doomed, (uint16_t)event->key.size);
@@ -160,6 +162,10 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
                           "the subjects' keys do not open %" PRIu64
                           " records, which nobody has erased",
                           sweep->staged->keyless);
+    }
+    if (status == SR_OK && sweep->has_keyless) { /* a history with holes must not be read */
+        sweep->store->apply.compact_revision = sweep->store->apply.revision;
+        status = save(sweep->store, err);
     }
     return status;
 }

@@ -53,12 +53,11 @@ bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 
 /* ---- Packing ---- */
 
-/* Of the record, a restore needs the patterns and the counts. Who was erased stays here. */
+/* A restored cluster completes open erasures with its own members and targets. */
 static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureRecord record,
                       struct sr_subjects *table, struct sr_buf *out, struct sr_err *err)
 {
-    record.n_pending = record.n_members = record.n_targets = 0;
-    record.completed = record.erasures;
+    record.n_members = record.n_targets = 0;
     size_t size = strongroom__erasure_record__get_packed_size(&record);
     sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
                             SR_ARCHIVE_WRAPPED_BYTES_MAX);

@@ -24,7 +24,7 @@ struct sr_subject_keys_name {
     uint64_t cluster_id;
     struct sr_subjects_point point;
     uint64_t index;   /* of the log, at that point */
-    uint64_t sealing; /* stands for the keys that sign and open it */
+    uint64_t sealing; /* its upper half stands for the recovery keys, the rest for the cluster's */
     char text[SR_TARGET_NAME_MAX];
 };
 

@@ -78,13 +78,22 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
         }
         status = sr_err_set(err, SR_NOT_FOUND, "%s has neither %s nor a newer one",
                             sr_target_title(target), needed->text);
-        for (size_t i = list.count; i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT);
-             i--) {
+        uint32_t least = source->may_be_stale ? 1 : needed->point.epoch;
+        for (size_t i = list.count;
+             i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_KEY); i--) {
             const struct sr_subject_keys_name *name = &list.names[i - 1];
-            if ((name->point.epoch >= needed->point.epoch || source->may_be_stale) &&
-                (source->signed_by != NULL || name->cluster_id == needed->cluster_id)) {
-                status = sr_subject_keys_get(target, name->text, fingerprint,
-                                             has_key ? &ring : NULL, ret, err);
+            struct sr_err why = {0};
+            if (name->point.epoch < least ||
+                (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
+                continue;
+            }
+            int got = sr_subject_keys_get(target, name->text, fingerprint, has_key ? &ring : NULL,
+                                          ret, &why);
+            /* A whole one for other recovery keys is not lost, and none of an earlier epoch
+             * replaces it. */
+            least = got == SR_KEY && !source->may_be_stale ? name->point.epoch : least;
+            if (got == SR_OK || status != SR_KEY) {
+                status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", why.text);
             }
         }
     }

@@ -47,6 +47,7 @@ struct sr_subject_cipher *sr_subject_cipher_new(struct sr_subjects *table)
     struct sr_subject_cipher *cipher = sr_zalloc(sizeof(*cipher));
     sr_check(pthread_once(&sha256_once, fetch_sha256) == 0);
     cipher->table = table;
+    cipher->as_of = UINT32_MAX;
     cipher->digest = EVP_MD_CTX_new();
     cipher->gcm = EVP_CIPHER_CTX_new();
     sr_check(cipher->digest != NULL && cipher->gcm != NULL);
@@ -70,6 +71,11 @@ void sr_subject_cipher_free(struct sr_subject_cipher *cipher)
     EVP_CIPHER_CTX_free(cipher->gcm);
     EVP_MD_CTX_free(cipher->digest);
     sr_free(cipher);
+}
+
+void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch)
+{
+    cipher->as_of = epoch;
 }
 
 void sr_subject_cipher_forget(struct sr_subject_cipher *cipher)
@@ -165,6 +171,10 @@ int sr_subject_open(struct sr_subject_cipher *cipher, struct sr_bytes name, stru
     uint8_t key[SR_KEY_BYTES];
     pthread_rwlock_rdlock(&cipher->table->lock);
     enum sr_subject_state state = sr_subjects_look(cipher->table, &subject, key);
+    if (state == SR_SUBJECT_ERASED &&
+        sr_subjects_look_back(cipher->table, &subject, cipher->as_of, key)) {
+        state = SR_SUBJECT_KNOWN;
+    }
     bool opens = (state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW) &&
                  open_with(cipher->gcm, key, name, sealed, out);
     sr_secret_wipe(key, sizeof(key));

@@ -19,6 +19,10 @@ struct sr_subject_cipher;
 struct sr_subject_cipher *sr_subject_cipher_new(struct sr_subjects *table);
 void sr_subject_cipher_free(struct sr_subject_cipher *cipher); /* NULL is fine */
 
+/* Let @cipher ignore erasures after @epoch until their keys are destroyed. At first it ignores
+ * none. */
+void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch);
+
 /* The subject @prefix, with epoch 0. */
 struct sr_subject sr_subject_named(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
 /* The size of the subject that @sealed names. 0: it is too short to be sealed. */

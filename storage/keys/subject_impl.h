@@ -42,12 +42,17 @@ struct sr_subject_cipher {
     struct sr_subjects *table;
     EVP_MD_CTX *digest;
     EVP_CIPHER_CTX *gcm; /* keeps the last key that it was given */
-    uint8_t nonce[12];   /* counts from a random start */
+    uint32_t as_of;
+    uint8_t nonce[12]; /* counts from a random start */
 };
 
 /* With the lock: as sr_subjects_find. */
 enum sr_subject_state sr_subjects_look(const struct sr_subjects *table,
                                        const struct sr_subject *subject, uint8_t *ret_key);
+/* With the lock: get a key that was erased after epoch @as_of. False: it was not, or is destroyed.
+ */
+bool sr_subjects_look_back(const struct sr_subjects *table, const struct sr_subject *subject,
+                           uint32_t as_of, uint8_t *ret_key);
 /* With the lock: the epoch of the key that seals new values of the subject @id. */
 uint32_t sr_subjects_epoch_of(const struct sr_subjects *table, const uint8_t *id);
 /* With the lock for writing: overwrite the key that @cipher has used last. */

@@ -104,6 +104,22 @@ enum sr_subject_state sr_subjects_look(const struct sr_subjects *table,
     return lives ? SR_SUBJECT_KNOWN : SR_SUBJECT_NEW;
 }
 
+bool sr_subjects_look_back(const struct sr_subjects *table, const struct sr_subject *subject,
+                           uint32_t as_of, uint8_t *ret_key)
+{
+    for (size_t at = table->doomed.size; at > 0; at -= 4) {
+        const struct sr_subject_row *row = row_at(table, sr_get_u32(table->doomed.data + at - 4));
+        if (row->erased <= as_of) {
+            break;
+        }
+        if (memcmp(&row->subject, subject, sizeof(*subject)) == 0) {
+            memcpy(ret_key, row->key, SR_KEY_BYTES);
+            return true;
+        }
+    }
+    return false;
+}
+
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
                                        uint8_t *ret_key)
 {

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/secret.h"
 #include "storage/keys/seal.h"
@@ -28,6 +29,10 @@
 /* Small frames waste room. The file is written anew when it takes more than this. */
 #define BYTES_A_ROW_MAX 80
 #define SLACK_BYTES     65536
+
+/* Only a start reads the file. So that no damage waits for that, it is also written anew each day.
+ */
+#define AGE_NS_MAX (UINT64_C(86400) * 1000000000)
 
 static size_t frame_bytes(size_t piece_bytes)
 {
@@ -141,6 +146,7 @@ int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     if (status != SR_OK) {
         return status;
     }
+    store->subject_file.begun_ns = sr_clock_monotonic_ns();
     struct sr_subject_file read = {.point = file->point, .number = file->number};
     while (status == SR_OK && read.bytes < file->bytes) {
         status = read_frame(store, fd, &read, err);
@@ -202,18 +208,32 @@ static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint
     return status == SR_OK && is_new ? sr_file_sync_dir(store->dir, err) : status;
 }
 
+static bool may_go_on(const struct sr_store *store, struct sr_subjects_point point)
+{
+    const struct sr_subject_file *file = &store->subject_file;
+    int fd = -1;
+    if (point.epoch != file->point.epoch ||
+        file->bytes > (uint64_t)point.rows * BYTES_A_ROW_MAX + SLACK_BYTES ||
+        sr_clock_monotonic_ns() - file->begun_ns > AGE_NS_MAX ||
+        open_file(store, file->number, O_RDONLY, &fd, NULL) != SR_OK) {
+        return false;
+    }
+    bool is_whole = lseek(fd, 0, SEEK_END) >= (off_t)file->bytes;
+    close(fd);
+    return is_whole;
+}
+
 int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjects_point point,
                           struct sr_subject_file *ret, struct sr_err *err)
 {
     const struct sr_subject_file *old = &store->subject_file;
     uint8_t packed[META_BYTES];
     *ret = *old;
-    if (point.epoch == old->point.epoch && point.rows == old->point.rows) {
+    if (point.epoch > 0 && !may_go_on(store, point)) {
+        *ret = (struct sr_subject_file){.number = old->number + 1,
+                                        .begun_ns = sr_clock_monotonic_ns()};
+    } else if (point.rows == old->point.rows) {
         return SR_OK;
-    }
-    if (point.epoch != old->point.epoch ||
-        old->bytes > (uint64_t)point.rows * BYTES_A_ROW_MAX + SLACK_BYTES) {
-        *ret = (struct sr_subject_file){.number = old->number + 1};
     }
     uint32_t first = ret->point.rows;
     ret->point = point;

@@ -25,7 +25,8 @@ struct sr_subject_file {
     struct sr_subjects_point point;
     uint64_t number;
     uint64_t bytes;
-    bool is_alone; /* earlier files are gone */
+    uint64_t begun_ns; /* when it was begun, or read */
+    bool is_alone;     /* earlier files are gone */
 };
 
 /* Any thread: what @txn says of the file. Without subjects, @ret stays unchanged. */

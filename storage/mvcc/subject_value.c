@@ -18,6 +18,9 @@ struct sr_subject_cipher *sr_view_cipher(struct sr_view *view)
     if (view->cipher == NULL) {
         view->cipher = sr_subject_cipher_new(view->store->subjects);
     }
+    if (view != view->store->writer) {
+        sr_subject_cipher_as_of(view->cipher, view->state.subjects.epoch);
+    }
     return view->cipher;
 }
 
@@ -62,12 +65,30 @@ int sr_view_show_value(struct sr_view *view, struct sr_bytes key, const struct s
     return status;
 }
 
-int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
-                         const struct sr_version *version, int64_t revision, struct sr_err *err)
+/* Whether a subject that @key may have was ever erased. */
+static bool may_be_erased(struct sr_view *view, struct sr_bytes key)
 {
-    if (!version->sealed || revision >= view->state.revision) {
+    for (size_t size = 1; view->state.subjects.epoch > 1 && size <= key.size; size++) {
+        if (key.data[size - 1] != '/') {
+            continue;
+        }
+        struct sr_subject subject =
+            sr_subject_named(sr_view_cipher(view), (struct sr_bytes){key.data, size});
+        if (sr_subjects_find(view->store->subjects, &subject, NULL) == SR_SUBJECT_ERASED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
+                         const struct sr_version *version, int64_t revision, struct sr_work *work,
+                         struct sr_err *err)
+{
+    if (!version->sealed || revision >= view->state.revision || !may_be_erased(view, key)) {
         return SR_OK; /* an erasure deletes what is live */
     }
+    sr_work_spend_value(work, version);
     struct sr_buf value = {0};
     int status = sr_view_value(view, key, version, &value, err);
     if (status == SR_OK) {

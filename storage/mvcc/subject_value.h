@@ -26,8 +26,10 @@ int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct 
 /* The same for a sealed value that goes into an answer: the view notes whose it is. */
 int sr_view_show_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                        struct sr_buf *value, struct sr_err *err);
-/* SR_NOT_FOUND, without @err: @version, which was live at @revision, has been erased since. */
+/* SR_NOT_FOUND, without @err: @version, which was live at @revision, has been erased since. Its
+ * value is read, and spent from @work, only if its subject was ever erased. */
 int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
-                         const struct sr_version *version, int64_t revision, struct sr_err *err);
+                         const struct sr_version *version, int64_t revision, struct sr_work *work,
+                         struct sr_err *err);
 
 #endif

@@ -41,7 +41,8 @@ struct sr_range {
     bool fixed; /* inside a transaction: the revision was given, and checked */
     enum phase phase;
     unsigned restarts;
-    int64_t revision; /* to read at */
+    bool is_overtaken; /* by an erasure: it starts again, as after a compaction */
+    int64_t revision;  /* to read at */
     int64_t header_revision;
     int64_t count;                  /* candidates */
     int64_t matched;                /* those that pass the filters */
@@ -158,13 +159,15 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
 static int go_on(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
                  struct sr_err *err)
 {
-    if (range->fixed || range->revision >= sr_view_compact_revision(view)) {
+    if (range->fixed ||
+        (range->revision >= sr_view_compact_revision(view) && !range->is_overtaken)) {
         return SR_OK;
     }
     if (range->request->revision > 0 || range->restarts == RESTARTS_MAX) {
         return refuse_range(SR_API_COMPACTED, ret_error, err);
     }
     range->restarts++;
+    range->is_overtaken = false;
     range->count = range->matched = 0;
     range->chunk_keys = 0;
     sr_buf_clear(&range->last);
@@ -216,7 +219,12 @@ static int take_candidate(struct sr_range *range, struct sr_view *view, struct s
                           enum sr_api_error *ret_error, struct sr_err *err)
 {
     const Etcdserverpb__RangeRequest *request = range->request;
-    int found = sr_view_check_erased(view, key, version, range->revision, err);
+    int found = sr_view_check_erased(view, key, version, range->revision, work, err);
+    if (found == SR_NOT_FOUND && !range->fixed && request->revision <= 0 &&
+        range->restarts < RESTARTS_MAX) {
+        range->is_overtaken = true;
+        return SR_AGAIN;
+    }
     if (found != SR_OK) {
         return found == SR_NOT_FOUND ? SR_OK : found;
     }

@@ -32,7 +32,6 @@ int sr_file_put_begin(struct sr_target *target, const char *name,
                       const struct sr_target_put_options *options, struct sr_target_put **ret,
                       struct sr_err *err)
 {
-    (void)name;
     (void)options;
     uint64_t random = 0;
     struct file_put *put = sr_zalloc(sizeof(*put));
@@ -41,7 +40,8 @@ int sr_file_put_begin(struct sr_target *target, const char *name,
     if (status == SR_OK && getrandom(&random, sizeof(random), 0) != sizeof(random)) {
         status = sr_err_set(err, SR_CRYPTO, "no random number");
     }
-    snprintf(incoming, sizeof(incoming), SR_FILE_INCOMING "%016llx", (unsigned long long)random);
+    snprintf(incoming, sizeof(incoming), "%s%016llx", sr_file_incoming_of(name),
+             (unsigned long long)random);
     if (status == SR_OK) {
         status = sr_file_path(target, incoming, put->incoming, err);
     }

@@ -232,7 +232,7 @@ static int file_remove(struct sr_target *target, const char *name, struct sr_err
 static int file_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,
                       uint64_t *ret_count, struct sr_err *err)
 {
-    (void)prefix;
+    const char *incoming = sr_file_incoming_of(prefix);
     DIR *dir = opendir(sr_file_target_of(target)->dir);
     if (dir == NULL) {
         return sr_file_fail(err, "the directory");
@@ -240,7 +240,7 @@ static int file_clean(struct sr_target *target, const char *prefix, uint64_t bef
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
         struct stat info;
         struct sr_target_object object;
-        if (strncmp(entry->d_name, SR_FILE_INCOMING, strlen(SR_FILE_INCOMING)) != 0 ||
+        if (strncmp(entry->d_name, incoming, strlen(incoming)) != 0 ||
             fstatat(dirfd(dir), entry->d_name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
             continue;
         }

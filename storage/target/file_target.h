@@ -65,4 +65,12 @@ int sr_file_put_finish(struct sr_target_put *base, struct sr_target_object *ret,
                        struct sr_err *err);
 void sr_file_put_abort(struct sr_target_put *base);
 
+/* How the unfinished file of the object @name begins. */
+static inline const char *sr_file_incoming_of(const char *name)
+{
+    return strncmp(name, SR_TARGET_KEYS_PREFIX, strlen(SR_TARGET_KEYS_PREFIX)) == 0
+               ? SR_FILE_INCOMING "keys-"
+               : SR_FILE_INCOMING;
+}
+
 #endif

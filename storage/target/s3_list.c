@@ -221,12 +221,14 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
     return status;
 }
 
-int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count, struct sr_err *err)
+/* With @only_markers, @name is a prefix. */
+static int remove_listed(struct sr_s3 *s3, const char *name, bool only_markers, size_t *ret_count,
+                         struct sr_err *err)
 {
     static const char *const containers[] = {"Version", "DeleteMarker", NULL};
     struct page *page = sr_zalloc(sizeof(*page));
     char *whole = full_prefix(s3, name);
-    page->containers = containers;
+    page->containers = only_markers ? containers + 1 : containers;
     int status = SR_OK;
     unsigned pages = 0;
     do {
@@ -241,8 +243,10 @@ int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count,
         add_parameter(&query, "versions", "");
         status = read_page(s3, &query, page, err);
         for (size_t i = 0; i < page->count && status == SR_OK; i++) {
-            if (strcmp(page->entries[i].key, whole) == 0) {
-                status = remove_version(s3, name, page->entries[i].id, err);
+            const char *key = page->entries[i].key;
+            if ((only_markers ? strncmp(key, whole, strlen(whole)) : strcmp(key, whole)) == 0 &&
+                name_of(s3, key) != NULL) {
+                status = remove_version(s3, name_of(s3, key), page->entries[i].id, err);
                 *ret_count += status == SR_OK;
             }
         }
@@ -251,6 +255,17 @@ int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count,
     sr_free(page);
     sr_free(whole);
     return status;
+}
+
+int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count, struct sr_err *err)
+{
+    return remove_listed(s3, name, false, ret_count, err);
+}
+
+int sr_s3_remove_markers(struct sr_s3 *s3, const char *prefix, struct sr_err *err)
+{
+    size_t count = 0;
+    return remove_listed(s3, prefix, true, &count, err);
 }
 
 /* ---- Unfinished uploads ---- */

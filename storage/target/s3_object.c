@@ -186,3 +186,13 @@ int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
     }
     return status;
 }
+
+int sr_s3_reveal(struct sr_target *target, const char *prefix, const char *sample,
+                 struct sr_err *err)
+{
+    struct sr_target_object object;
+    char version[SR_HTTP_VALUE_MAX];
+    int status = head(sr_s3_of(target), sample, &object, version, err);
+    return status == SR_OK && version[0] != 0 ? sr_s3_remove_markers(sr_s3_of(target), prefix, err)
+                                              : status;
+}

@@ -324,6 +324,15 @@ int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *
     return status;
 }
 
+int sr_target_reveal(struct sr_target *target, const char *prefix, const char *sample,
+                     struct sr_err *err)
+{
+    int status =
+        target->kind->reveal == NULL ? SR_OK : target->kind->reveal(target, prefix, sample, err);
+    return status == SR_OK ? SR_OK
+                           : sr_err_prefix(err, "%s: versions of %s", target->title, prefix);
+}
+
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
                     uint64_t *ret_count, struct sr_err *err)
 {

@@ -46,6 +46,10 @@
 #define SR_TARGET_PART_BYTES_MAX     ((uint64_t)64 * 1024 * 1024)
 #define SR_TARGET_PARTS_PARALLEL_MAX 8
 
+/* The folder of objects whose unfinished files sr_target_clean can tell from others in a directory.
+ */
+#define SR_TARGET_KEYS_PREFIX "subjects/"
+
 /* ---- Configuration ---- */
 
 enum sr_target_lock { SR_TARGET_LOCK_NONE, SR_TARGET_LOCK_GOVERNANCE, SR_TARGET_LOCK_COMPLIANCE };
@@ -219,6 +223,10 @@ int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_
  * SR_NOT_FOUND: it does not exist. */
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err);
 
+/* In a bucket with versions, a plain delete only hides an object. Bring back those whose names
+ * begin with @prefix. Does nothing if the object @sample shows that there are no versions. */
+int sr_target_reveal(struct sr_target *target, const char *prefix, const char *sample,
+                     struct sr_err *err);
 /* Remove what killed processes have left behind. On S3: unfinished uploads of objects whose names
  * begin with @prefix, if they began more than @age_ms ago; others may share the bucket. In a
  * directory: all unfinished files to which nobody has written for @age_ms, because their names do

@@ -86,7 +86,7 @@ class Investigator:
     def read_object(self, name, file):
         if name.endswith(".sra"):
             self.read_archive(file)
-        elif name.endswith(".srk"):
+        elif name.endswith(".srk") and b"SRSIGNED" in file:
             sealed = file[:-4 - u32(file, len(file) - 4)]
             wrapped = file.index(sha256(sealed)) + 32 + 3
             key = self.unwrap(file[wrapped + 89:], name[name.index("subjects/"):].encode())

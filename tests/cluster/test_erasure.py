@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A person is erased: no copy gives the records back, and everybody else's are whole."""
 
+import concurrent.futures
 import json
 import os
 import re
@@ -155,9 +156,11 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     early = there.wait_shipped()
     [first] = there.target.glob("subjects/*/*")
     old_keys = first.read_bytes()
+    unfinished = there.target / ".incoming-keys-0"  # of a writer that was killed
+    unfinished.write_bytes(old_keys)
     output = Runbook(cluster, "erasure", node, SUBJECT=HER.decode(), REASON="article 17").run()
     assert "2 records deleted" in output and "1 erasures, 1 complete" in output
-    assert not first.exists()
+    assert not first.exists() and not unfinished.exists()
 
     first.write_bytes(old_keys)  # a late writer
     put(node, HER + b"notes", b"she is back")
@@ -215,8 +218,17 @@ def test_the_keys_follow_a_new_recovery_key(there):
     made = cluster.strongroom("keygen", "--recovery", "--out", there.path / "newer.pub")
     newer.touch(0o600)
     newer.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout)[0])
+    for other in cluster.nodes[1:]:
+        other.offsite = {**node.offsite, "recovery_keys": [there.path / "newer.pub"]}
+    start_with_subjects(cluster)
+    erase(cluster, "person/3/")
+    wait_for(lambda: len({path.stem[-16:] for path in there.target.glob("subjects/*/*")}) == 2,
+             "keys for both, since members disagree")
+    assert there.restore("--at", str(early), "--to", there.path / "aside").returncode == 0
+    cluster.close()
     node.offsite["recovery_keys"] = [there.path / "newer.pub"]
     start_with_subjects(cluster)
+    erase(cluster, "person/3/")
     cluster.strongroom("snapshot", "now")
     cluster.close()
     assert "--keys-recovery-key" in restore_anew(there, "--at", str(early)).stderr
@@ -224,3 +236,56 @@ def test_the_keys_follow_a_new_recovery_key(there):
     assert records(there.start()) == {b"person/1/notes": b"one"}
     assert restore_anew(there, "--recovery-key", newer).returncode == 0
     assert len(records(there.start())) == 2
+
+
+def test_a_cluster_that_was_set_back_takes_nobodys_key(there):
+    cluster, node = there.cluster, there.nodes[0]
+    cluster.nodes = [node]
+    start_with_subjects(cluster)
+    put(node, HER + b"notes", SECRET)
+    there.wait_shipped()
+    assert node.stop() == 0
+    shutil.copytree(node.data_dir, node.dir / "monday")
+    cluster.start()
+    for _ in range(5):
+        put(node, b"person/tuesday/notes", b"only in backups")
+    there.wait_shipped()
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    (node.dir / "monday").rename(node.data_dir)
+    cluster.start()
+    erase(cluster, HER.decode(), "--wait", "0")
+    wait_for(lambda: "set back" in status(node).holders[-1].problem, "the hold")
+    for _ in range(10):  # past the old revisions
+        put(node, b"ward/1", b"")
+    assert node.stop() == 0
+    cluster.start()
+    cluster.strongroom("snapshot", "now")
+    assert Investigator(there.key).read_target(there.target).opens(b"person/tuesday/")
+    assert status(node).record.completed == 0
+
+
+@pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
+def test_erasures_while_keys_change(there):
+    cluster, node = there.cluster, there.nodes[0]
+    start_with_subjects(cluster)
+    for number in range(20):
+        put(node, b"person/%d/notes" % number, b"notes")
+    there.wait_shipped()
+    old = set(search.data_keys(node))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        changes = pool.submit(lambda: [cluster.strongroom("key", "rotate", kind)
+                                       for kind in ("data", "archive")])
+        for number in range(8):
+            while cluster.strongroom("erase", f"person/{number}/", "--reason", "x", "--yes", "--wait",
+                                     str(number % 2), check=False).stdout == "":
+                cluster.check_alive()
+        changes.result()
+    wait_for(lambda: not any(old & set(search.data_keys(one)) for one in cluster.nodes), "new keys")
+    cluster.wait_ready()
+    erase(cluster, "person/8/")
+    assert all(len(records(one)) == 11 for one in cluster.nodes)
+    cluster.close()
+    left = Investigator(there.key).read_target(there.target).read_node(node)
+    assert [number for number in range(20) if not left.opens(b"person/%d/" % number)] == [*range(9)]
+    assert restore_anew(there).returncode == 0 and len(records(there.start())) == 11

@@ -46,6 +46,9 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     start_with_subjects(cluster)
     revision = fleet.wait_shipped(max(put(node, b"person/%d/a" % i, b"%d" % i) for i in (1, 2, 3)))
     assert list(investigate(fleet).opens(b"person/1/")) == [b"1"]
+    client, bucket = fleet.s3.ceph.client(), fleet.s3.bucket
+    [name] = [name for name in client.keys(bucket) if name.endswith(".srk")]
+    assert client.call("DELETE", f"/{bucket}/{name}").status == 204  # that only hides it
     assert erase(cluster, "person/1/")["complete"]
     after = investigate(fleet)
     assert after.opens(b"person/1/") == {} and list(after.opens(b"person/2/")) == [b"2"]

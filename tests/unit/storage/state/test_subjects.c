@@ -232,6 +232,50 @@ static void test_a_value_that_does_not_open_stops_no_node(void **state)
     apply_fails(fixture, lie, SR_API_ERASURE_INVALID);
 }
 
+static void test_a_read_sees_all_of_a_subject_or_nothing(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_range *ranges[2];
+    struct sr_view *views[2];
+    enum sr_api_error error = SR_API_NONE;
+    struct sr_err err = {0};
+    put_subjects(fixture, 1, 2);
+    applied(fixture, sealed(fixture, put_text("p/1/b", "v")));
+    fixture_ok(sr_view_open(fixture->store, &views[0], &err), &err);
+    for (size_t i = 0; i < 2; i++) {
+        ranges[i] = sr_range_new(range_request("p", "q"));
+        assert_int_equal(sr_range_step(ranges[i], views[0], 1, &error, &err), SR_AGAIN);
+    }
+    applied(fixture, erase("p/1/"));
+    fixture_ok(sr_view_open(fixture->store, &views[1], &err), &err);
+    for (size_t i = 0; i < 2; i++) {
+        struct sr_buf body = {0};
+        while (sr_range_step(ranges[i], views[i], 10, &error, &err) == SR_AGAIN) {
+        }
+        sr_range_pack(ranges[i], &body);
+        Etcdserverpb__RangeResponse *got = answer(&body, &etcdserverpb__range_response__descriptor);
+        assert_int_equal(got->n_kvs, i == 0 ? 3 : 1);
+        assert_int_equal(got->count, got->n_kvs);
+        sr_buf_close(&body);
+        sr_range_free(ranges[i]);
+        sr_view_close(views[i]);
+    }
+}
+
+static void test_a_lost_file_is_written_anew(void **state)
+{
+    struct fixture *fixture = *state;
+    char path[128];
+    put_subjects(fixture, 1, 1);
+    fixture_flush(fixture);
+    fixture_path(fixture, "subjects.1", path);
+    assert_int_equal(unlink(path), 0);
+    put_subjects(fixture, 1, 1);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    assert_string_equal(pair_of(fixture, "p/1/"), "p/1/=v 2/3/2");
+}
+
 #define subjects_test(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void)
@@ -241,6 +285,8 @@ int main(void)
         subjects_test(test_a_crash_before_the_commit_replays_with_the_old_keys),
         subjects_test(test_the_file_stays_small_and_its_damage_is_found),
         subjects_test(test_a_snapshot_has_the_keys_of_its_point),
+        subjects_test(test_a_read_sees_all_of_a_subject_or_nothing),
+        subjects_test(test_a_lost_file_is_written_anew),
         subjects_test(test_a_value_that_does_not_open_stops_no_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
