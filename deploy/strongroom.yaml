@@ -31,8 +31,10 @@ keys:
   # off both, so that not all begin at once.
   data_age_ms: 31536000000
   data_uses: 4294967296
-  # The archive secret seals and signs for a year, or so many backups. The leader's settings count.
-  archive_age_ms: 31536000000
+  # The archive secret seals and signs for so long, or so many backups. The leader's settings count.
+  # Each change gives a new fingerprint, and --signed-by with the old one sees only old backups. So set
+  # an age only if somebody follows that.
+  archive_age_ms: 0
   archive_uses: 100000000
   # How fast the state is copied under a new data key.
   reseal_bytes_per_second: 8388608

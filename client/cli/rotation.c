@@ -198,27 +198,14 @@ static int list_keys(struct invocation *call)
 
 /* ---- rewrap ---- */
 
-/* A key that has stayed is a failure: the operator's next step would destroy it. */
 static bool rewrap_one(struct visit *visit)
 {
     Strongroom__V1__KeyRewrapRequest request = STRONGROOM__V1__KEY_REWRAP_REQUEST__INIT;
-    const Keys *before = ask_list(visit);
-    const Keys *after =
-        before == NULL ? NULL : ask(visit, SERVICE "Rewrap", REMOTE_IDEMPOTENT, &request.base);
-    if (after == NULL) {
-        return false;
+    const Keys *keys = ask(visit, SERVICE "Rewrap", REMOTE_CHANGE, &request.base);
+    if (keys != NULL) {
+        tell_new(keys, "master");
     }
-    const Key *key = find(after, "master", true);
-    if (strcmp(key->fingerprint, find(before, "master", true)->fingerprint) == 0) {
-        sr_err_set(&visit->err, SR_REFUSED,
-                   "the master key stays %s: that is the first which %s gives", key->fingerprint,
-                   key->source);
-        visit->remote.advice = "put a new key in front of it. If systemd hands it over as a "
-                               "credential, as with the package, restart the node then";
-        return false;
-    }
-    tell_new(after, "master");
-    return true;
+    return keys != NULL;
 }
 
 static int rewrap_keys(struct invocation *call)

@@ -96,6 +96,11 @@ bool service_zone_members(const struct sr_service *service, const Strongroom__Cl
         return false;
     }
     sr_member_health(record, progress, count, out);
+    for (size_t i = 0; i < record->n_members; i++) {
+        if (out[i].id == record->restarting && out[i].id != service->context->member_id) {
+            out[i].healthy = false; /* it is about to go, or has just come back */
+        }
+    }
     return true;
 }
 

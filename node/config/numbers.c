@@ -39,7 +39,7 @@ static const struct number numbers[] = {
     NUMBER(keys.master_age_ms, 0, 36500 * DAY, 365 * DAY),
     NUMBER(keys.data_age_ms, 0, 36500 * DAY, 365 * DAY),
     NUMBER(keys.data_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32),
-    NUMBER(keys.archive_age_ms, 0, 36500 * DAY, 365 * DAY),
+    NUMBER(keys.archive_age_ms, 0, 36500 * DAY, 0),
     NUMBER(keys.archive_uses, 0, UINT64_C(1) << 50, 100000000),
     NUMBER(keys.reseal_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB),
     NUMBER(cluster.zones_min, 1, 4, 1),

@@ -20,7 +20,8 @@ bool sr_consensus_forget(struct sr_consensus *consensus, uint64_t index)
 {
     struct sr_consensus_forgetting *forgetting = &consensus->forgetting;
     if (index < consensus->options.log_state.first_index) {
-        return true;
+        uint64_t hold = atomic_load(&forgetting->hold);
+        return hold == 0 || hold > index; /* or its holder may still have them */
     }
     uint64_t wanted = 0;
     while (wanted < index && !atomic_compare_exchange_weak(&forgetting->wanted, &wanted, index)) {

@@ -271,6 +271,8 @@ static int open_keyring(struct sr_datadir *dir, struct sr_kek_source source, str
     } else if (status == SR_OK) {
         status = complete_format(dir, err);
     }
+    /* A process that died may have replaced the keyring without a sync. */
+    status = status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;
     if (status == SR_OK) {
         status = sr_keyring_unlock(path, keks, dir->cluster_id, dir->member_id, &dir->keyring, err);
     }

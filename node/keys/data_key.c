@@ -7,9 +7,13 @@
  * Nothing records the step. The keyring, the state and the log each say which keys they have or
  * need, and the next step follows from that.
  */
+#include <stdio.h>
+#include <unistd.h>
+
 #include "node/keys/internal.h"
 
-#define AWAY_MS_MAX ((uint64_t)10 * 60 * 1000)
+#define ASK_AGAIN_MS 3000
+#define AWAY_MS_MAX  ((uint64_t)10 * 60 * 1000)
 
 static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
                           const char *actor, struct sr_err *err)
@@ -41,43 +45,82 @@ static bool is_current(const struct sr_rotation *rotation, const struct sr_store
 
 /* ---- The state ---- */
 
-/* The node stops only if the source gives what it needs to start again. */
-static int reseal_state(struct sr_rotation *rotation, struct sr_err *err)
+/* Whether this node lags, and stages the snapshot of a member. That needs the room on the disk. */
+static bool needs_snapshot(const struct sr_rotation *rotation)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    char path[PATH_MAX + 16];
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].id == rotation->options.dir->member_id && !progress[i].caught_up) {
+            (void)snprintf(path, sizeof(path), "%s/incoming", rotation->options.dir->path);
+            return access(path, F_OK) == 0;
+        }
+    }
+    return false;
+}
+
+static int keep_copy(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_reseal *reseal = &rotation->reseal;
-    int status = SR_OK;
-    if (sr_store_durable_index(reseal->store) == 0) {
-        return SR_OK; /* there is nothing to copy before the first flush */
-    }
-    if (!is_current(rotation, reseal->copy)) {
+    int status = needs_snapshot(rotation)
+                     ? sr_err_set(err, SR_AGAIN, "this node fetches a snapshot")
+                     : SR_OK;
+    if (status == SR_OK && !is_current(rotation, reseal->copy)) {
         status = sr_reseal_discard(reseal, err);
-        status = status == SR_OK ? sr_rotation_check_source(rotation, err) : status;
         status = status == SR_OK ? sr_reseal_copy(reseal, rotation->config, err) : status;
     }
     status = status == SR_OK ? sr_reseal_follow(reseal, err) : status;
-    status = status == SR_OK ? sr_turn_ask(rotation, false, err) : status;
-    status = status == SR_OK ? sr_rotation_check_source(rotation, err) : status;
-    status = status == SR_OK ? sr_turn_ask(rotation, true, err) : status;
-    if (status == SR_OK) {
-        rotation->is_resealed = true;
-        rotation->options.on_resealed(rotation->options.arg);
-    } else if (status != SR_AGAIN && status != SR_CLOSED) {
+    if (status != SR_OK && status != SR_CLOSED) {
         struct sr_err ignored; /* the next attempt meets it again */
         (void)sr_reseal_discard(reseal, &ignored);
     }
     return status;
 }
 
+/* The node stops only if the source gives what it needs to start again. If not, the copy stays. */
+static int take_turn(struct sr_rotation *rotation, struct sr_err *err)
+{
+    if (sr_turn_ask(rotation, false, err) != SR_OK) {
+        return SR_AGAIN;
+    }
+    if (sr_rotation_now_ms() >= rotation->ask_after_ms) {
+        if (sr_rotation_check_source(rotation, &rotation->refusal) == SR_OK &&
+            sr_turn_ask(rotation, true, &rotation->refusal) == SR_OK) {
+            rotation->is_resealed = true;
+            rotation->options.on_resealed(rotation->options.arg);
+            return SR_OK;
+        }
+        rotation->ask_after_ms = sr_rotation_now_ms() + ASK_AGAIN_MS;
+    }
+    return sr_err_set(err, SR_AGAIN, "%s", rotation->refusal.text);
+}
+
+static int reseal_state(struct sr_rotation *rotation, struct sr_err *err)
+{
+    /* There is nothing to copy before the first flush. And others should not wait through a copy.
+     */
+    if (sr_store_durable_index(rotation->options.store) == 0 ||
+        (rotation->has_turn && rotation->reseal.copy == NULL)) {
+        return SR_OK;
+    }
+    int status = keep_copy(rotation, err);
+    return status == SR_OK && is_current(rotation, rotation->reseal.copy) ? take_turn(rotation, err)
+                                                                          : status;
+}
+
 /* ---- The log ---- */
 
-/* Whether a member is away for a moment, and would need a snapshot if the log forgot now. */
+/* Whether a member is away or behind for a moment, and would need a snapshot if the log forgot now.
+ */
 static bool is_anybody_behind(const struct sr_rotation *rotation)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
     for (size_t i = 0; i < count; i++) {
-        if (!progress[i].up && progress[i].role != SR_ROLE_NONE) {
+        if ((!progress[i].up || !progress[i].caught_up) && progress[i].role != SR_ROLE_NONE) {
             return sr_rotation_now_ms() - rotation->started_ms < AWAY_MS_MAX;
         }
     }

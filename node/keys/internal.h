@@ -14,8 +14,9 @@ struct sr_rotation {
     pthread_t thread;
     atomic_bool stop;
     uint64_t started_ms;
-    pthread_mutex_t changing;     /* held while a key changes, which may take long */
-    _Atomic uint64_t uses_offset; /* see uses.c */
+    pthread_mutex_t changing;            /* held while a key changes, which may take long */
+    _Atomic uint64_t rewrapped_until_ms; /* see master_key.c */
+    _Atomic uint64_t uses_offset;        /* see uses.c */
 
     pthread_mutex_t mutex; /* guards the next three */
     struct sr_err obstacles[SR_KEY_KINDS];
@@ -28,6 +29,10 @@ struct sr_rotation {
     uint64_t forget_index;  /* former keys have sealed the log up to here, or further */
     uint64_t turn_epoch;    /* of the cluster record, when it was last looked at */
     uint64_t turn_since_ms; /* since when it has that epoch */
+    bool has_turn;
+    uint64_t calm_after_ms; /* a member was down: no turn is taken before */
+    uint64_t ask_after_ms;  /* nor before this, because of: */
+    struct sr_err refusal;
     uint64_t uses_saved;
 };
 
@@ -38,6 +43,8 @@ static inline uint64_t sr_rotation_now_ms(void)
 
 /* master_key.c. The three functions that change a kind of key need `changing`. */
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
+/* Take a new master key if the present one is due. SR_NOT_FOUND: the source has none. */
+int sr_master_key_tend(struct sr_rotation *rotation, struct sr_err *err);
 /* Ask the source for the master keys. SR_KEY: also if none of them wraps the keyring. Free @ret in
  * any case. This and the next need `changing`. */
 int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err);
@@ -68,7 +75,7 @@ int sr_archive_secret_date(struct sr_rotation *rotation, struct sr_err *err);
 /* turn.c */
 /* SR_AGAIN: the cluster cannot spare this node now. Otherwise, with @take, the turn is ours. */
 int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err);
-/* Give up our turn, if we have it and serve again. */
+/* Give up our turn, if we have it and serve again. Sets has_turn. */
 void sr_turn_end(struct sr_rotation *rotation);
 
 /* uses.c: of the active data key. Saving needs `changing`. */

@@ -11,6 +11,9 @@
 #include "node/keys/internal.h"
 #include "storage/state/backups.h"
 
+/* A key from further in the future was dated by a wrong clock, and is due. */
+#define FUTURE_MS_MAX (UINT64_C(30) * 86400000)
+
 /* @limit, less up to a tenth. Members that began together are not due together. */
 static uint64_t spread(const struct sr_rotation *rotation, uint64_t limit)
 {
@@ -19,7 +22,11 @@ static uint64_t spread(const struct sr_rotation *rotation, uint64_t limit)
 
 static uint64_t due_at(uint64_t created_ms, uint64_t age_ms)
 {
-    return created_ms == 0 || age_ms == 0 ? 0 : created_ms + age_ms;
+    uint64_t now_ms = sr_clock_wall_ms();
+    if (created_ms == 0 || age_ms == 0) {
+        return 0;
+    }
+    return created_ms > now_ms + FUTURE_MS_MAX ? now_ms - 1 : created_ms + age_ms;
 }
 
 static struct sr_key_info *add_key(struct sr_key_list *list, enum sr_key_kind kind,

@@ -8,6 +8,8 @@
 #include "node/keys/internal.h"
 #include "storage/state/audit.h"
 
+#define DAY_MS UINT64_C(86400000)
+
 static int ask_source(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
 {
     struct sr_kek_source source = sr_config_kek(rotation->config);
@@ -80,9 +82,27 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
         sr_log(SR_LOG_INFO, "keys", names[change].done, "actor=\"%s\" former=%s", actor,
                former->check);
     } else {
+        sr_err_prefix(err,
+                      "the keyring may have changed or not: keep all master keys, and try again");
         (void)audit(rotation, "keys.failed", detail, actor, NULL);
     }
     return status;
+}
+
+/* A key that stays is a failure, since the operator's next step destroys it. But a node whose key
+ * was due may have been faster than its operator. */
+static int judge_same_key(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
+{
+    if (actor == rotation->config->name) { /* the very text: the node itself asks */
+        return sr_err_set(err, SR_NOT_FOUND, "it is overdue, and its source gives no new one");
+    }
+    if (sr_rotation_now_ms() < atomic_exchange(&rotation->rewrapped_until_ms, 0)) {
+        return SR_OK;
+    }
+    return sr_err_set(
+        err, SR_NOT_FOUND,
+        "the master key stays, as it is the first that its source gives: put a new one in front of "
+        "it. If systemd hands it over, as with the package, restart the node then");
 }
 
 /* A source that makes a key each time would lock the node out. So it is asked twice. */
@@ -93,8 +113,10 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
     size_t position = 0;
     int status = ask_source(rotation, &keks, err);
     if (status == SR_OK &&
-        (sr_keyring_find_kek(rotation->options.dir->keyring, keks, &position, err) != SR_OK ||
-         position > 0)) {
+        sr_keyring_find_kek(rotation->options.dir->keyring, keks, &position, err) == SR_OK &&
+        position == 0) {
+        status = judge_same_key(rotation, actor, err);
+    } else if (status == SR_OK) {
         status = ask_source(rotation, &again, err);
         if (status == SR_OK) {
             status = CRYPTO_memcmp(keks->keys[0], again->keys[0], SR_KEY_BYTES) == 0
@@ -104,5 +126,22 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
     }
     sr_keks_free(keks);
     sr_keks_free(again);
+    return status;
+}
+
+/* Without being asked, a node takes a new master key only from a source that has its present one,
+ * too. Any other may be a mistake. */
+int sr_master_key_tend(struct sr_rotation *rotation, struct sr_err *err)
+{
+    if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {
+        return SR_OK;
+    }
+    int status = sr_rotation_check_source(rotation, err);
+    status = status == SR_OK
+                 ? sr_rotation_change(rotation, SR_MASTER_KEY, rotation->config->name, err)
+                 : status;
+    if (status == SR_OK) {
+        rotation->rewrapped_until_ms = sr_rotation_now_ms() + DAY_MS;
+    }
     return status;
 }

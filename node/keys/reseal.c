@@ -5,6 +5,7 @@
  */
 #include "node/keys/reseal.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -16,6 +17,7 @@
 #include "base/background.h"
 #include "base/file.h"
 #include "base/rate_limit.h"
+#include "base/shred.h"
 #include "base/thread.h"
 #include "base/tree.h"
 #include "node/datadir/install.h"
@@ -218,6 +220,26 @@ static void close_copy(struct sr_reseal *reseal)
     reseal->copy = NULL;
 }
 
+/* Keys of subjects must not stay in free blocks (storage/mvcc/subject_file.h). */
+static void shred_subjects(const struct sr_reseal *reseal)
+{
+    char path[PATH_BYTES];
+    DIR *dir = opendir(path_of(reseal, "/state", path));
+    if (dir == NULL) {
+        return;
+    }
+    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        int fd = strncmp(entry->d_name, "subjects.", strlen("subjects.")) == 0
+                     ? openat(dirfd(dir), entry->d_name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
+                     : -1;
+        if (fd >= 0) {
+            sr_shred(fd);
+            close(fd);
+        }
+    }
+    closedir(dir);
+}
+
 int sr_reseal_discard(struct sr_reseal *reseal, struct sr_err *err)
 {
     char path[PATH_BYTES];
@@ -229,9 +251,14 @@ int sr_reseal_discard(struct sr_reseal *reseal, struct sr_err *err)
          * old state goes. */
         sr_consensus_hold(reseal->consensus, 1);
         status = sr_file_sync_dir(reseal->dir->path, err);
+        if (status == SR_OK) {
+            shred_subjects(reseal);
+        }
         status = status == SR_OK ? sr_copy_remove_slowly(path, reseal->stop, err) : status;
     }
-    sr_consensus_hold(reseal->consensus, 0);
+    if (status == SR_OK) {
+        sr_consensus_hold(reseal->consensus, 0);
+    }
     return status;
 }
 

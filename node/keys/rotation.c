@@ -83,20 +83,6 @@ static int change_if_due(struct sr_rotation *rotation, enum sr_key_kind kind, st
                : SR_OK;
 }
 
-/* Without being asked, a node takes a new master key only from a source that has its present one,
- * too. Any other may be a mistake. */
-static int tend_master(struct sr_rotation *rotation, struct sr_err *err)
-{
-    if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {
-        return SR_OK;
-    }
-    int status = sr_rotation_check_source(rotation, err);
-    status = status == SR_OK ? change_if_due(rotation, SR_MASTER_KEY, err) : status;
-    return status == SR_OK && sr_rotation_is_due(rotation, SR_MASTER_KEY)
-               ? sr_err_set(err, SR_NOT_FOUND, "it is overdue, and its source gives no new one")
-               : status;
-}
-
 static int tend_data(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_keyring_facts facts;
@@ -154,7 +140,7 @@ static void save_uses(struct sr_rotation *rotation)
 static void *rotation_main(void *arg)
 {
     struct sr_rotation *rotation = arg;
-    struct duty duties[] = {[SR_MASTER_KEY] = {.tend = tend_master, .every_ms = SECOND_MS},
+    struct duty duties[] = {[SR_MASTER_KEY] = {.tend = sr_master_key_tend, .every_ms = SECOND_MS},
                             [SR_DATA_KEY] = {.tend = tend_data,
                                              .pause_ms = PAUSE_MS_MAX,
                                              .done_ms = rotation->started_ms},

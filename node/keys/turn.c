@@ -45,14 +45,30 @@ static int check_spare(struct sr_rotation *rotation, const Strongroom__ClusterRe
     }
     sr_member_health(record, progress, count, members);
     bool all_healthy = true;
+    bool is_one_down = false;
+    for (size_t i = 0; i < count; i++) {
+        is_one_down = is_one_down || !progress[i].up;
+    }
     for (size_t i = 0; i < record->n_members; i++) {
+        if (members[i].id == self && !members[i].healthy) {
+            return sr_err_set(err, SR_AGAIN, "this node has to catch up first");
+        }
         all_healthy = all_healthy && (members[i].healthy || !members[i].voter);
     }
-    return all_healthy || sr_rules_judge(members, record->n_members, SR_ACTION_DRAIN, self, "",
-                                         (int)rotation->config->cluster.zones_min,
-                                         sentence) == SR_RULE_NONE
-               ? SR_OK
-               : sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", sentence);
+    if (!all_healthy &&
+        sr_rules_judge(members, record->n_members, SR_ACTION_DRAIN, self, "",
+                       (int)rotation->config->cluster.zones_min, sentence) != SR_RULE_NONE) {
+        /* In a rolling restart the next member drains as soon as this one is back, and looks
+         * healthy meanwhile. */
+        if (is_one_down) {
+            rotation->calm_after_ms =
+                sr_rotation_now_ms() + rotation->config->client.drain_timeout_ms + NEWS_MS_MAX;
+        }
+        return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", sentence);
+    }
+    return sr_rotation_now_ms() < rotation->calm_after_ms
+               ? sr_err_set(err, SR_AGAIN, "a member has only just come back")
+               : SR_OK;
 }
 
 int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err)
@@ -89,11 +105,12 @@ void sr_turn_end(struct sr_rotation *rotation)
     struct sr_consensus_info info;
     struct sr_err err;
     sr_consensus_info(rotation->options.consensus, &info);
-    if (info.in_doubt || sr_rotation_now_ms() - rotation->started_ms < SETTLE_MS ||
-        sr_store_cluster(rotation->options.store, &record, &err) != SR_OK) {
+    if (sr_store_cluster(rotation->options.store, &record, &err) != SR_OK) {
         return;
     }
-    if (record->restarting == rotation->options.dir->member_id) {
+    rotation->has_turn = record->restarting == rotation->options.dir->member_id;
+    if (rotation->has_turn && !info.in_doubt &&
+        sr_rotation_now_ms() - rotation->started_ms >= SETTLE_MS) {
         (void)propose(rotation, record->epoch, 0, &err); /* or in the next round */
     }
     strongroom__cluster_record__free_unpacked(record, NULL);

@@ -23,6 +23,7 @@
 #include "base/check.h"
 #include "base/file.h"
 #include "base/secret.h"
+#include "base/shred.h"
 #include "storage/keys/hkdf.h"
 #include "storage/keys/keyring_impl.h"
 #include "storage/keys/seal.h"
@@ -131,18 +132,6 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struc
     return status;
 }
 
-/* Overwrite a file that has lost its last name, so that its free blocks hold no keys. Not every
- * disk overwrites in place, so nothing relies on this. */
-static void shred(int fd)
-{
-    static const uint8_t zeros[FILE_BYTES];
-    struct stat stat;
-    if (fstat(fd, &stat) == 0 && stat.st_nlink == 0 &&
-        sr_file_pwrite(fd, zeros, sizeof(zeros), 0) == 0) {
-        (void)fdatasync(fd);
-    }
-}
-
 int sr_keyring_write(const struct sr_keyring *keyring, const char *path, const uint8_t *kek,
                      struct sr_err *err)
 {
@@ -153,8 +142,9 @@ int sr_keyring_write(const struct sr_keyring *keyring, const char *path, const u
         status = sr_file_replace(path, file.data, file.size, err);
     }
     if (former >= 0) {
-        if (status == SR_OK) {
-            shred(former);
+        struct stat stat;
+        if (status == SR_OK && fstat(former, &stat) == 0 && stat.st_nlink == 0) {
+            sr_shred(former);
         }
         close(former);
     }

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/secret.h"
+#include "base/shred.h"
 #include "storage/keys/seal.h"
 #include "storage/mvcc/lmdb_format.h"
 #include "storage/mvcc/store_internal.h"
@@ -261,14 +262,9 @@ void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_f
 /* Overwriting helps only where the disk writes in place, so its failure is ignored. */
 static int shred(int dir_fd, const char *name, struct sr_err *err)
 {
-    static const uint8_t zeros[65536];
     int fd = openat(dir_fd, name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd >= 0) {
-        off_t size = lseek(fd, 0, SEEK_END);
-        for (off_t at = 0; at < size; at += (off_t)sizeof(zeros)) {
-            (void)sr_file_pwrite(fd, zeros, sizeof(zeros), (uint64_t)at);
-        }
-        (void)fdatasync(fd);
+        sr_shred(fd);
         close(fd);
     }
     return unlinkat(dir_fd, name, 0) == 0 && fsync(dir_fd) == 0

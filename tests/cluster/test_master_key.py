@@ -105,6 +105,7 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     write_keys(node.kek_path, new := os.urandom(32), search.master_key(node))
     wait_for(lambda: "a new master key wraps" in node.log(), "the new key")
     assert search.data_keys(node, new)
+    assert [one_node.strongroom("key", "rewrap", check=False).returncode for _ in range(2)] == [0, 1]
 
 
 # ---- The examples ----

@@ -121,6 +121,7 @@ def test_all_keys_change_under_load(three, record_property):
 def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
     node, _, other = three.nodes
     node.keys = {"reseal_bytes_per_second": 400000}
+    three.client = {"drain_timeout_ms": 1000}
     start(three)
     records = fill(three, 40)
     other.kill()
@@ -137,9 +138,14 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     assert "cannot spare" in three.strongroom("key", "wait", node.name, "--for", "1", check=False).stderr
     three.strongroom("key", "rotate", "data", node.name)  # its copy is of no use now
 
+    hidden = node.kek_path.rename(node.dir / "hidden")
     other.start()
+    wait_for(lambda: "key file" in former(node).get("obstacle", ""), "the source to be missed")
+    assert former(node)["state"] == "waiting"  # it keeps its copy, and does not stop
+    hidden.rename(node.kek_path)
     wait_for(lambda: "resealed state is in place" in node.log(), "the exchange")
     node.kill()
+    assert "no majority" in three.strongroom("drain", other.name, check=False).stderr
     node.start()
     wait_destroyed(three)
     assert list(search.data_keys(node)) == [3]
@@ -239,7 +245,7 @@ def test_a_restore_follows_the_archive_secrets(one_node):
     private.write_text(re.search("^strongroom-recovery-private-1 .*", made, re.M)[0])
     node.offsite = {"recovery_keys": [public], "spread_ms": 0, "changes_every_ms": 500, "drill": "false",
                     "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
-    node.keys = {"archive_uses": 8}
+    node.keys = {"archive_uses": 8, "archive_age_ms": 86400000}
     audited.configure([node])
     start(one_node)
     assert [key["source"] for key in keys(one_node, "recovery")] == [str(public)]
