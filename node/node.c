@@ -284,6 +284,7 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
            STRONGROOM_VERSION, config->cluster.name, node->dir.member_id,
            sr_config_self(config)->zone, config->client.listen, config->peer.listen,
            config->admin.listen);
+    sr_rotation_serves(node->rotation);
     *ret = node;
     return SR_OK;
 }

@@ -14,6 +14,7 @@ struct sr_rotation {
     pthread_t thread;
     atomic_bool stop;
     uint64_t started_ms;
+    _Atomic uint64_t serves_ms;          /* since when the node serves; 0: not yet */
     pthread_mutex_t changing;            /* held while a key changes, which may take long */
     _Atomic uint64_t rewrapped_until_ms; /* see master_key.c */
     _Atomic uint64_t uses_offset;        /* see uses.c */

@@ -187,6 +187,11 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     return rotation;
 }
 
+void sr_rotation_serves(struct sr_rotation *rotation)
+{
+    rotation->serves_ms = sr_rotation_now_ms();
+}
+
 void sr_rotation_stop(struct sr_rotation *rotation)
 {
     if (rotation != NULL) {

@@ -29,6 +29,8 @@ struct sr_rotation_options {
 
 struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
                                       const struct sr_config *config);
+/* The node serves on all its ports: its turn may end. */
+void sr_rotation_serves(struct sr_rotation *rotation);
 /* Go on with @config, which outlives the rotation. Reads files. Any thread but a loop. */
 void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config *config);
 /* End the thread, and refuse changes. After the proposer has stopped, and before the controller and

@@ -109,8 +109,8 @@ void sr_turn_end(struct sr_rotation *rotation)
         return;
     }
     rotation->has_turn = record->restarting == rotation->options.dir->member_id;
-    if (rotation->has_turn && !info.in_doubt &&
-        sr_rotation_now_ms() - rotation->started_ms >= SETTLE_MS) {
+    if (rotation->has_turn && !info.in_doubt && rotation->serves_ms != 0 &&
+        sr_rotation_now_ms() >= rotation->serves_ms + SETTLE_MS) {
         (void)propose(rotation, record->epoch, 0, &err); /* or in the next round */
     }
     strongroom__cluster_record__free_unpacked(record, NULL);
