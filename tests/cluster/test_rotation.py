@@ -20,6 +20,7 @@ from rotation import change_data_keys, change_master_key, keys, start, wait_dest
 from settings import SOAK, reload
 from stock import Load, connect
 
+soak = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK is not set")
 SMALL = {"log_segment_bytes": 1 << 20}
 
 
@@ -118,6 +119,7 @@ def test_all_keys_change_under_load(three, record_property):
         assert set(re.findall(r"node=\w+(?= former=)", str(entries))) == {"node=n1", "node=n2", "node=n3"}
 
 
+@soak
 def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
     node, _, other = three.nodes
     node.keys = {"reseal_bytes_per_second": 400000}
@@ -151,7 +153,7 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     assert_whole(three, records)
 
 
-@pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK is not set")
+@soak
 def test_crashes_at_any_moment(three):
     start(three)
     records = fill(three, 50)
@@ -201,6 +203,7 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     assert_whole(one_node, records)
 
 
+@soak
 def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
     node = one_node.nodes[0]
     node.keys = {"reseal_bytes_per_second": 65536}
