@@ -57,7 +57,8 @@ static void name_operation(const char *path, struct sr_buf *out)
         name = strcmp(name, others[i][0]) == 0 ? others[i][1] : name;
     }
     for (name += strncmp(name, "KV/", 3) == 0 ? 3 : 0; *name != 0; name++) {
-        sr_buf_append_u8(out, *name == '/' ? '.' : (uint8_t)tolower(*name));
+        int letter = isupper(*name) ? *name - 'A' + 'a' : *name;
+        sr_buf_append_u8(out, letter == '/' ? '.' : (uint8_t)letter);
         sr_buf_append(out, "_", islower(name[0]) && isupper(name[1]));
     }
 }

@@ -276,9 +276,9 @@ int sr_archive_write_changes(struct sr_store *store, int64_t since, int64_t unti
     struct sr_changes_reader *reader = NULL;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_CHANGES};
     struct sr_changes_info info;
-    int status =
-        sr_changes_reader_open(store, since, until_max, options->audit_since, options->marks,
-                               options->mark_count, options->time_ms, &reader, err);
+    int status = sr_changes_reader_open(
+        store, (struct sr_changes_bounds){since, until_max, options->audit_since}, options->marks,
+        options->mark_count, options->time_ms, &reader, err);
 
     if (status != SR_OK) {
         return sr_err_prefix(err, "write an archive");

@@ -37,15 +37,19 @@ struct sr_changes_info {
     struct sr_audit_span audit; /* the entries that the stream has; zeros: there is no audit log */
 };
 
-/* Begin to read what @store has flushed after @since and up to @until_max (0: no bound).
- * @audit_since, @marks and @time_ms are as in struct sr_archive_options; @marks is copied.
- * SR_NOT_FOUND, with a text: nothing has changed. SR_REFUSED: compaction has removed some of it.
- * SR_INVALID: @since is in the future. SR_LIMIT: there are too many readers or views. Any other
- * status: the store failed. */
-int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_max,
-                           uint64_t audit_since, const struct sr_archive_mark *marks,
-                           size_t mark_count, uint64_t time_ms, struct sr_changes_reader **ret,
-                           struct sr_err *err);
+struct sr_changes_bounds {
+    int64_t since;        /* the revisions after this one */
+    int64_t until_max;    /* 0: no bound */
+    uint64_t audit_since; /* and the entries of the audit log after this one */
+};
+
+/* Begin to read what @store has flushed within @bounds. @marks and @time_ms are as in struct
+ * sr_archive_options; @marks is copied. SR_NOT_FOUND, with a text: nothing has changed. SR_REFUSED:
+ * compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT: there are too
+ * many readers or views. Any other status: the store failed. */
+int sr_changes_reader_open(struct sr_store *store, struct sr_changes_bounds bounds,
+                           const struct sr_archive_mark *marks, size_t mark_count, uint64_t time_ms,
+                           struct sr_changes_reader **ret, struct sr_err *err);
 void sr_changes_reader_info(const struct sr_changes_reader *reader, struct sr_changes_info *ret);
 /* Name @cluster_id in the header instead of the store's own cluster. Call it before the first
  * chunk. */

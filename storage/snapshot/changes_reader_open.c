@@ -123,10 +123,9 @@ static bool acts_at(struct sr_store *store, unsigned level)
     return does;
 }
 
-int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_max,
-                           uint64_t audit_since, const struct sr_archive_mark *marks,
-                           size_t mark_count, uint64_t time_ms, struct sr_changes_reader **ret,
-                           struct sr_err *err)
+int sr_changes_reader_open(struct sr_store *store, struct sr_changes_bounds bounds,
+                           const struct sr_archive_mark *marks, size_t mark_count, uint64_t time_ms,
+                           struct sr_changes_reader **ret, struct sr_err *err)
 {
     struct sr_changes_reader *reader = sr_zalloc(sizeof(*reader));
     struct sr_changes_info *info = &reader->info;
@@ -134,16 +133,16 @@ int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_
     int status;
 
     reader->store = store;
-    reader->audit_after = audit_since;
+    reader->audit_after = bounds.audit_since;
     reader->cluster_id = store->options.cluster_id;
-    info->since = since > 0 ? since : 0;
+    info->since = bounds.since > 0 ? bounds.since : 0;
     status = sr_pin_begin(store, &reader->pin, err);
     reader->pinned = status == SR_OK;
     if (status == SR_OK) {
         status = sr_view_open(store, &view, err);
     }
     if (status == SR_OK) {
-        status = take_point(reader, view, until_max, err);
+        status = take_point(reader, view, bounds.until_max, err);
     }
     if (status == SR_OK) {
         reader->has_since = acts_at(store, SR_FEATURE_LEVEL_TRUST);
@@ -157,7 +156,7 @@ int sr_changes_reader_open(struct sr_store *store, int64_t since, int64_t until_
     sr_view_close(view);
     if (status != SR_OK) {
         sr_changes_reader_close(reader);
-        return sr_err_prefix(err, "read changes since revision %lld", (long long)since);
+        return sr_err_prefix(err, "read changes since revision %lld", (long long)bounds.since);
     }
     take_marks(reader, marks, mark_count, time_ms);
     reader->position.revision = info->since + 1;
