@@ -55,7 +55,7 @@ static const struct audit_action {
     int files_max;
     const char *letters; /* of its own options */
     int (*run)(struct audit *audit);
-} actions[] = {{"search", 0, 1, "ukpstOr", audit_search},
+} actions[] = {{"search", 0, 1, "ukpstOrfma", audit_search},
                {"export", 1, 1, "", audit_export},
                {"verify", 0, AUDIT_COPIES_MAX, "fman", audit_verify},
                {"status", 0, 0, "", audit_show_status},

@@ -56,6 +56,10 @@ static json_t *tell_copy(const struct sr_audit_copy *copy)
     if (copy->confirmed > 0) {
         output_result(NULL, "  anchored   up to entry %" PRIu64 "\n", copy->confirmed);
     }
+    if (copy->confirmed > 0 && copy->confirmed < copy->prune_entry) {
+        output_warning("%s: no anchor confirms its pruning yet: verify with later manifests",
+                       copy->name);
+    }
     return json_pack("{so? sI sI ss ss ss sI}", "source", json_string(copy->name), "first",
                      (json_int_t)first, "last", (json_int_t)proof->head.number, "time", time,
                      "head", head, "signed_by", signer, "anchored_until",
@@ -75,6 +79,68 @@ static void tell_policy(const char *title, const json_t *policy)
         output_result(NULL, "%s: off\n", title);
     }
     sr_free(reads);
+}
+
+/* ---- Who has signed ---- */
+
+static bool is_by_key(const struct sr_audit_proof *proof, const uint8_t key[SR_SIGNING_BYTES])
+{
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    sr_fingerprint(key, fingerprint);
+    return sr_audit_proof_is_by(proof, fingerprint);
+}
+
+/* Why the signer of the file @copy is not to be trusted. NULL: nothing speaks against it. */
+static const char *doubt_signer(const struct audit *audit, const struct sr_audit_copy *copy)
+{
+    const struct audit_log *log = &audit->log;
+    const struct sr_audit_proof *proof = &copy->proof;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    bool signs_manifests = false;
+    for (size_t at = 0; at < log->signers.size; at += SR_SIGNING_BYTES) {
+        signs_manifests = signs_manifests || is_by_key(proof, log->signers.data + at);
+    }
+    if (signs_manifests && proof->head.number > log->newest_anchor &&
+        !sr_audit_proof_is_by(proof, log->newest_signer)) {
+        return "it is newer than the manifests, and its signer was replaced before them";
+    }
+    if (audit->signed_by != NULL) {
+        return sr_audit_proof_is_by(proof, audit->signed_by)
+                   ? NULL
+                   : "its signer is not that of --signed-by, nor a successor";
+    }
+    if (last->is_current) {
+        return is_by_key(&last->proof, proof->signer)
+                   ? NULL
+                   : "these nodes never signed with its key; after a restore, use --signed-by";
+    }
+    output_warning("anybody can have made %s: compare its signer, or use --signed-by", copy->name);
+    return log->signers.size == 0 || signs_manifests
+               ? NULL
+               : "its signer is not that of the manifests, nor a successor";
+}
+
+/* TLS has shown who the nodes are. A file can come from anybody. Files come first. */
+static int check_signers(struct audit *audit)
+{
+    const struct audit_log *log = &audit->log;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    size_t count =
+        audit->file_count == 0 && audit->signed_by != NULL ? log->count : (size_t)audit->file_count;
+    for (size_t i = 0; i < count; i++) {
+        const struct sr_audit_copy *copy = log->copies[i];
+        const char *doubt = doubt_signer(audit, copy);
+        if (doubt != NULL) {
+            return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the proof: foreign: %s", copy->name,
+                              doubt);
+        }
+        if (last->is_current && copy->proof.head.number <= last->proof.mark.base.number) {
+            return sr_err_set(&audit->err, SR_CORRUPT,
+                              "%s: unanchored: the nodes have pruned all of its entries",
+                              copy->name);
+        }
+    }
+    return SR_OK;
 }
 
 /* ---- Actions ---- */
@@ -111,6 +177,7 @@ int audit_search(struct audit *audit)
     int status = audit->file_count > 0
                      ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
                      : audit_log_add_node(&audit->log, &audit->remote, &audit->err);
+    status = status == SR_OK ? check_signers(audit) : status;
     if (status == SR_OK) {
         status = audit_log_search(&audit->log, &audit->query, audit_entry_print, NULL, &audit->err);
     }
@@ -152,39 +219,6 @@ int audit_export(struct audit *audit)
     return EXIT_DONE;
 }
 
-/* Whether the signer of @proof is the one that was named, or else has signed a manifest. */
-static bool is_trusted(const struct audit *audit, const struct sr_audit_proof *proof)
-{
-    char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    bool is = audit->signed_by != NULL && sr_audit_proof_is_by(proof, audit->signed_by);
-    for (size_t at = 0; audit->signed_by == NULL && at < audit->log.signers.size;
-         at += SR_SIGNING_BYTES) {
-        sr_fingerprint(audit->log.signers.data + at, fingerprint);
-        is = is || sr_audit_proof_is_by(proof, fingerprint);
-    }
-    return is;
-}
-
-/* TLS has shown who the nodes are. A file can come from anybody. */
-static int check_signers(struct audit *audit)
-{
-    for (size_t i = 0; i < audit->log.count; i++) {
-        const struct sr_audit_copy *copy = audit->log.copies[i];
-        bool must = audit->signed_by != NULL || (!copy->is_current && audit->log.signers.size > 0);
-        if (must && !is_trusted(audit, &copy->proof)) {
-            return sr_err_set(
-                &audit->err, SR_CORRUPT,
-                "%s: in the proof: foreign: its signer is not that of %s, nor a successor",
-                copy->name, audit->signed_by != NULL ? "--signed-by" : "the manifests");
-        }
-        if (!must && !copy->is_current && !audit->with_nodes) {
-            output_warning("anybody can have made %s: compare its signer, or use --signed-by",
-                           copy->name);
-        }
-    }
-    return SR_OK;
-}
-
 int audit_verify(struct audit *audit)
 {
     struct audit_log *log = &audit->log;
@@ -209,9 +243,11 @@ int audit_verify(struct audit *audit)
     for (size_t i = 0; i < log->count; i++) {
         json_array_append_new(copies, tell_copy(log->copies[i]));
     }
-    output_result(json_pack("{sb so}", "whole", true, "copies", copies),
+    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreached) == 0, "copies",
+                            copies, "not_verified", log->unreached),
                   "the audit log is whole in %s\n",
-                  log->count == 1 ? "this copy" : "these copies, and they agree");
+                  log->count == 1 ? "this copy"
+                                  : "these copies, and they agree where they overlap");
     int code = EXIT_DONE;
     for (size_t i = 0; i < json_array_size(log->unreached); i++) {
         code = output_failure(

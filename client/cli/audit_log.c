@@ -160,6 +160,10 @@ static int add_manifest(struct audit_log *log, const char *path, struct sr_err *
                                          .time_ms = manifest->said->ended_ms + CLOCKS_APART_MS};
         memcpy(anchor.link.hash, manifest->said->audit_hash.data, SR_AUDIT_HASH_BYTES);
         sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
+        if (anchor.link.number > log->newest_anchor) {
+            log->newest_anchor = anchor.link.number;
+            sr_fingerprint(manifest->public_key, log->newest_signer);
+        }
         if (log->signers.size == 0 || memmem(log->signers.data, log->signers.size,
                                              manifest->public_key, SR_SIGNING_BYTES) == NULL) {
             sr_buf_append(&log->signers, manifest->public_key, SR_SIGNING_BYTES);

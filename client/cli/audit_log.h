@@ -16,11 +16,13 @@
 struct audit_log {
     struct sr_audit_copy *copies[AUDIT_COPIES_MAX]; /* each has its proof */
     size_t count;
-    struct sr_buf anchors; /* struct sr_audit_anchor */
-    struct sr_buf signers; /* of the manifests among them: public keys */
-    struct sr_buf proof;   /* of the first node, as it was signed */
-    json_t *policy;        /* of the first node: enabled, reads, retention_ms */
-    json_t *configured;    /* likewise, in its file */
+    struct sr_buf anchors;  /* struct sr_audit_anchor */
+    struct sr_buf signers;  /* of the manifests among them: public keys */
+    uint64_t newest_anchor; /* of those manifests, and who signed that one */
+    char newest_signer[SR_FINGERPRINT_CHARS + 1];
+    struct sr_buf proof; /* of the first node, as it was signed */
+    json_t *policy;      /* of the first node: enabled, reads, retention_ms */
+    json_t *configured;  /* likewise, in its file */
     json_t
         *unreached; /* of audit_log_add_members: why, for each member that gave no copy; or NULL */
 };

@@ -50,6 +50,19 @@ static void name_operation(const char *path, struct sr_buf *out)
     static const char *const others[][2] = {{"Watch/Watch", "watch"},
                                             {"KV/Compact", "compaction"},
                                             {"Auth/Authenticate", "auth.login"},
+                                            {"Auth/AuthEnable", "auth.enable"},
+                                            {"Auth/AuthDisable", "auth.disable"},
+                                            {"Auth/UserChangePassword", "auth.user_password"},
+                                            {"Auth/UserGrantRole", "auth.user_grant"},
+                                            {"Auth/UserRevokeRole", "auth.user_revoke"},
+                                            {"Auth/RoleGrantPermission", "auth.role_grant"},
+                                            {"Auth/RoleRevokePermission", "auth.role_revoke"},
+                                            {"Cluster/UserUnlock", "auth.unlock"},
+                                            {"Cluster/SnapshotForget", "offsite.forget"},
+                                            {"Cluster/MemberAdd", "cluster.add"},
+                                            {"Cluster/MemberRemove", "cluster.remove"},
+                                            {"Cluster/MemberUpdate", "cluster.update"},
+                                            {"Cluster/MemberPromote", "cluster.promote"},
                                             {"Lease/LeaseGrant", "lease.grant"},
                                             {"Lease/LeaseRevoke", "lease.revoke"}};
     const char *name = strrchr(path, '.') + 1;
@@ -160,9 +173,7 @@ static bool covers(struct sr_service *service, const struct sr_buf *keys)
 bool service_audit_covers(struct sr_service *service, const struct sr_interval *interval)
 {
     struct sr_buf *keys = &service->audit->description.keys;
-    if (!service_audit_is_on(service)) {
-        return false;
-    }
+
     sr_buf_clear(keys);
     sr_audit_keys_add(keys, SR_AUDIT_READ, interval->begin, interval->end);
     return covers(service, keys);
@@ -204,8 +215,17 @@ bool service_audit_admits(struct sr_service *service, struct sr_call *call,
                           const ProtobufCMessage *message, unsigned flags)
 {
     bool is_flagged = (flags & (AUDITED | NOTED)) != 0;
-    if (call->is_recorded || !service_audit_is_on(service) ||
-        (!is_flagged && !is_audited_read(service, message))) {
+    bool is_on = service_audit_is_on(service);
+    /* It has not begun, or this node has not applied that again since its start. */
+    if (!is_on && service->context->audit.n_reads > 0 &&
+        (is_audited_read(service, message) ||
+         message->descriptor == &etcdserverpb__snapshot_request__descriptor)) {
+        sr_call_fail(call, SR_GRPC_UNAVAILABLE,
+                     "strongroom: this read must be recorded, and the audit has not begun: try "
+                     "again, and see that all members run at feature level 7");
+        return false;
+    }
+    if (call->is_recorded || !is_on || (!is_flagged && !is_audited_read(service, message))) {
         return true;
     }
     const char *user = service_audit_describe(service, call, message);
@@ -215,9 +235,10 @@ bool service_audit_admits(struct sr_service *service, struct sr_call *call,
         return true;
     }
     /* The reserve of a full disk is for those who make room. */
-    enum sr_api_error error = is_flagged || service_takes_puts(service)
-                                  ? service_audit_await(service, call, user, on_recorded)
-                                  : SR_API_NO_SPACE;
+    enum sr_api_error error =
+        (is_flagged ? service_audit_has_room(service, call) : service_takes_puts(service))
+            ? service_audit_await(service, call, user, on_recorded)
+            : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
     }

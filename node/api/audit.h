@@ -22,6 +22,7 @@ struct service_audit {
     uint64_t refilled_ns;
     struct service_audit_budget {
         char actor[SR_ACTOR_BYTES_MAX + 1]; /* the last budget is for all that find no other */
+        const char *kind;                   /* of what it pays for */
         unsigned spent;
         uint64_t left_out; /* refusals without an entry */
     } budgets[SERVICE_AUDIT_BUDGETS];
@@ -67,6 +68,10 @@ void service_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_c
 /* Record that @call was refused, with the note that is begun. */
 void service_audit_refused(struct sr_service *service, const struct sr_call *call, const char *user,
                            const char *outcome);
+
+/* Whether @call may make an entry. With full disks, all but administrators pay for it from a
+ * budget. */
+bool service_audit_has_room(struct sr_service *service, const struct sr_call *call);
 
 /* Refill the budgets, and record what was left out. UINT64_MAX: the node stops. */
 void service_audit_tick(struct sr_service *service, uint64_t now_ns);

@@ -2,7 +2,8 @@
  *
  * Records calls that fail before they reach the log. Whoever has a certificate can be refused as
  * often as he likes, and must not fill the disks with it, nor push out the refusals of others. So
- * each certificate has a budget. What goes beyond it is counted, and the count is an entry.
+ * each common name has budgets, one for each kind of refusal. What goes beyond it is counted, and
+ * the count is an entry.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 
 #include "base/secret.h"
 #include "node/api/audit.h"
+#include "node/api/auth.h"
 #include "proto/message.h"
 #include "storage/audit/keys.h"
 
@@ -20,12 +22,14 @@
 /* Of its keys, and of its detail. */
 #define REFUSAL_BYTES_MAX 1024
 
-static struct service_audit_budget *budget_of(struct service_audit *audit, const char *actor)
+static struct service_audit_budget *budget_of(struct service_audit *audit, const char *actor,
+                                              const char *kind)
 {
     struct service_audit_budget *unused = NULL;
     for (size_t i = 0; i < SERVICE_AUDIT_BUDGETS - 1; i++) {
         struct service_audit_budget *budget = &audit->budgets[i];
-        if (strcmp(budget->actor, actor) == 0) {
+        if (budget->kind != NULL && strcmp(budget->kind, kind) == 0 &&
+            strcmp(budget->actor, actor) == 0) {
             return budget;
         }
         unused = unused == NULL && budget->spent == 0 && budget->left_out == 0 ? budget : unused;
@@ -34,7 +38,38 @@ static struct service_audit_budget *budget_of(struct service_audit *audit, const
         return &audit->budgets[SERVICE_AUDIT_BUDGETS - 1];
     }
     (void)snprintf(unused->actor, sizeof(unused->actor), "%s", actor);
+    unused->kind = kind;
     return unused;
+}
+
+/* Harmless errors must not use up the entries for guessed passwords and forbidden keys. */
+static const char *kind_of(const char *outcome)
+{
+    static const enum sr_api_error own[] = {SR_API_AUTHENTICATION_FAILED, SR_API_PERMISSION_DENIED,
+                                            SR_API_NOT_ADMINISTRATOR, SR_API_EXPORT_DENIED};
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+        if (strcmp(outcome, sr_audit_outcome(own[i])) == 0) {
+            return sr_audit_outcome(own[i]);
+        }
+    }
+    return "REFUSED";
+}
+
+bool service_audit_has_room(struct sr_service *service, const struct sr_call *call)
+{
+    if (!service_audit_is_on(service) || service_takes_puts(service) ||
+        service_is_listed(service, call) ||
+        (service->context->administrator_count == 0 &&
+         service_permits_root(service, call) == SR_API_NONE)) {
+        return true;
+    }
+    struct service_audit_budget *budget = budget_of(service->audit, call->actor, "room");
+    size_t cost = 1 + call->message.size / REFUSAL_BYTES_MAX;
+    if (budget->spent + cost > BUDGET) {
+        return false;
+    }
+    budget->spent += (unsigned)cost;
+    return true;
 }
 
 static bool can_record(const struct sr_service *service)
@@ -48,7 +83,7 @@ void service_audit_refused(struct sr_service *service, const struct sr_call *cal
                            const char *outcome)
 {
     struct sr_audit_description *description = &service->audit->description;
-    struct service_audit_budget *budget = budget_of(service->audit, call->actor);
+    struct service_audit_budget *budget = budget_of(service->audit, call->actor, kind_of(outcome));
     struct sr_reader keys = sr_reader_of(description->keys.data, description->keys.size);
     description->keys.size = sr_audit_keys_take(&keys, REFUSAL_BYTES_MAX).size;
     if (description->detail.size > REFUSAL_BYTES_MAX) {
@@ -108,7 +143,8 @@ static bool record_count(struct sr_service *service, const struct service_audit_
     sr_audit_description_clear(description);
     sr_buf_append(&description->operation, operation, strlen(operation));
     sr_audit_detail(description, "refusals", "%" PRIu64, budget->left_out);
-    return service_audit_propose(service, &(struct sr_call){.actor = budget->actor}, "", "REFUSED",
+    return service_audit_propose(service, &(struct sr_call){.actor = budget->actor}, "",
+                                 budget->kind != NULL ? budget->kind : "REFUSED",
                                  NULL) == SR_API_NONE;
 }
 

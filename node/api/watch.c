@@ -317,7 +317,7 @@ void service_watch(struct sr_service *service, struct sr_call *call, ProtobufCMe
     sr_list_append(&service->watches->streams, &watch->all);
     sr_gauge_add(&service->context->watch_metrics->streams, 1);
     if (!take_request(service->watches, watch, (const Etcdserverpb__WatchRequest *)message) &&
-        !keep_first(watch)) {
+        !keep_first(watch) && watch->denied == SR_API_NONE) {
         service_stream_fail(service, &watch->stream, SR_API_TOO_MANY_REQUESTS);
     }
 }

@@ -108,6 +108,10 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
     }
     struct sr_call *call = stream->stream.call;
     if (error == SR_API_NONE && !is_recorded && service_audit_covers(service, interval)) {
+        if (!service_audit_is_on(service)) {
+            stream->denied = SR_API_CLUSTER_UNKNOWN; /* the client tries again */
+            return WATCH_LATER;
+        }
         return record_watcher(service, call, interval, start_revision, ret_reason);
     }
     if (error != SR_API_NONE && service_audit_is_on(service)) {

@@ -42,6 +42,10 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
                                         Strongroom__Command *command, enum service_kind kind)
 {
     sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET);
+    if (!service_audit_has_room(service, call)) {
+        sr_call_fail_api(call, SR_API_NO_SPACE);
+        return NULL;
+    }
     struct service_pending *pending =
         is_far_behind(service) ? NULL : service_pending_add(service, call, kind);
     if (pending == NULL) {
@@ -55,7 +59,8 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         command->request_id.len = sizeof(call->request_id);
     }
     command->actor = service_unconst(call->actor);
-    if (service_audit_is_on(service)) {
+    if (service_audit_is_on(service) ||
+        (service->context->audit.enabled && service_acts_at(service, SR_FEATURE_LEVEL_AUDIT))) {
         command->client =
             (ProtobufCBinaryData){call->client.size, service_unconst(call->client.data)};
     }

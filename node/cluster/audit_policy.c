@@ -25,14 +25,17 @@ static uint64_t backed_up_until(const struct sr_config_offsite *config, struct s
 {
     Strongroom__OffsiteRecord *record = NULL;
     uint64_t until = UINT64_MAX;
-    if (config == NULL || sr_store_backups(store, &record, NULL) != SR_OK) {
-        return config == NULL ? until : 0;
+    if (sr_store_backups(store, &record, NULL) != SR_OK) {
+        return 0;
     }
-    for (size_t i = 0; i < config->targets_count; i++) {
-        const char *name = config->targets[i].name;
+    /* The catalogue also knows the targets that only other nodes have. */
+    for (size_t i = 0; i < record->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
+        const char *name = i < record->n_chain ? record->chain[i]->target
+                                               : config->targets[i - record->n_chain].name;
         const Strongroom__OffsiteChain *changes =
-            config->changes_every_ms == 0 ? NULL
-                                          : sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
+            config != NULL && config->changes_every_ms == 0
+                ? NULL
+                : sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
         uint64_t has =
             sr_backup_audit_since(record, name, changes == NULL ? 0 : changes->until_revision);
         until = has < until ? has : until;

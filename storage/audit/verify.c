@@ -75,17 +75,22 @@ static int meet_others(const struct sr_audit_check *check, const struct sr_audit
 static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct sr_audit_copy *copy = arg;
-    copy->has_prune_entry |=
-        sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("audit.prune")) &&
-        sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL], sr_bytes_of(copy->proof.mark.detail));
+    if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("audit.prune")) &&
+        sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL], sr_bytes_of(copy->proof.mark.detail))) {
+        copy->prune_entry = entry->number;
+    }
 }
 
 static int check_ends(const struct sr_audit_check *check, const struct sr_audit_copy *copy,
                       struct sr_err *err)
 {
-    if (copy->proof.mark.base.number > 0 && !copy->has_prune_entry) {
+    if (copy->proof.mark.base.number > 0 && copy->prune_entry == 0) {
         return sr_audit_fault(err, copy->proof.mark.base.number,
                               "deleted: the log begins after it, and has no entry for its pruning");
+    }
+    if (copy->anchor > 0 && copy->confirmed <= copy->proof.mark.base.number) {
+        return sr_audit_fault(err, copy->proof.mark.base.number + 1,
+                              "unanchored: it begins there, and no anchor confirms any of it");
     }
     for (size_t i = copy->anchor; i < check->anchor_count; i++) {
         if (check->anchors[i].time_ms < copy->proof.said->time_ms ||

@@ -19,7 +19,7 @@ struct sr_audit_copy {
     size_t link;             /* the next of its proof */
     size_t anchor;           /* likewise */
     uint64_t confirmed;      /* the last entry that an anchor has confirmed */
-    bool has_prune_entry;
+    uint64_t prune_entry;    /* the one that names its mark; 0: none */
 };
 
 struct sr_audit_anchor {

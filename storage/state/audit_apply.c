@@ -6,13 +6,17 @@
 #include "storage/state/audit_apply.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "storage/audit/keys.h"
 #include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/state_hash.h"
 #include "storage/state/apply_internal.h"
 
-#define EVENT_BLOCK 10 /* in the state hash */
+/* What changes nothing must not take much room. */
+#define FAILED_KEYS_BYTES_MAX 1024
+
+#define EVENT_BLOCK           10 /* in the state hash */
 
 static struct sr_bytes content_of(const struct sr_buf *buf)
 {
@@ -42,6 +46,8 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
 /* Keys that one entry cannot hold go into further ones. */
 static int add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err)
 {
+    struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
+    char continued[80];
     struct sr_bytes *keys = &entry->fields[SR_AUDIT_KEYS];
     struct sr_reader rest = sr_reader_of(keys->data, keys->size);
     int status = SR_OK;
@@ -54,7 +60,9 @@ static int add_entry(struct sr_store *store, struct sr_audit_entry *entry, struc
         if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {
             return status;
         }
-        entry->fields[SR_AUDIT_OPERATION] = sr_bytes_of("continued");
+        (void)snprintf(continued, sizeof(continued), "%.*s.continued", (int)operation.size,
+                       (const char *)operation.data);
+        entry->fields[SR_AUDIT_OPERATION] = sr_bytes_of(continued);
     }
 }
 
@@ -102,7 +110,7 @@ static bool is_routine_backup(const Strongroom__OffsiteChange *change)
     }
 }
 
-/* What nodes do all day by themselves. A failed login has a note, which knows the client. */
+/* What nodes do all day by themselves. */
 static bool is_routine(const Strongroom__Command *command, bool has_keys)
 {
     switch (command->operation_case) {
@@ -117,8 +125,7 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE && !has_keys;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
-        return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES ||
-               command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
+        return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
     default:
         return false;
     }
@@ -137,7 +144,9 @@ static void take_command(struct sr_audit_description *description,
                          const Strongroom__Command *command, enum sr_api_error error,
                          struct sr_bytes *fields)
 {
-    const ProtobufCMessage *operation = sr_audit_describe_choice(description, &command->base);
+    const ProtobufCMessage *operation = description->operation.size > 0
+                                            ? NULL
+                                            : sr_audit_describe_choice(description, &command->base);
     bool has_path = command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
                     (error == SR_API_NONE || description->keys.size > 0);
     if (operation != NULL) {
@@ -145,6 +154,11 @@ static void take_command(struct sr_audit_description *description,
     }
     if (operation != NULL && !has_path && description->detail.size == 0) {
         sr_audit_describe(description, operation);
+    }
+    if (error != SR_API_NONE && description->keys.size > FAILED_KEYS_BYTES_MAX) {
+        struct sr_reader keys = sr_reader_of(description->keys.data, description->keys.size);
+        description->keys.size = sr_audit_keys_take(&keys, FAILED_KEYS_BYTES_MAX).size;
+        sr_audit_detail(description, "more_keys", "1");
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
         command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN) {
@@ -156,6 +170,15 @@ static void take_command(struct sr_audit_description *description,
     fields[SR_AUDIT_OUTCOME] = sr_bytes_of(sr_audit_outcome(error));
     fields[SR_AUDIT_DETAIL] = content_of(&description->detail);
     fields[SR_AUDIT_KEYS] = content_of(&description->keys);
+}
+
+void sr_audit_repeated(struct sr_store *store, const struct sr_outcome *first)
+{
+    static const char operation[] = "repeated";
+    struct sr_auditing *audit = &store->applying->audit;
+    audit->is_silent = first->body.size == 0;
+    sr_buf_append(&audit->description.operation, operation, sizeof(operation) - 1);
+    sr_audit_detail(&audit->description, "first_revision", "%" PRId64, first->revision);
 }
 
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,

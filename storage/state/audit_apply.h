@@ -29,6 +29,9 @@ int sr_audit_before(struct sr_store *store, const Strongroom__Command *command, 
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err);
 
+/* The command gets its @first answer again. That is no write, but the answer may have records. */
+void sr_audit_repeated(struct sr_store *store, const struct sr_outcome *first);
+
 /* End the block, if one is begun. No block goes beyond an entry of the Raft log. */
 int sr_audit_end_block(struct sr_store *store, struct sr_err *err);
 

@@ -106,8 +106,9 @@ static void keep_newest(void *arg, const struct sr_audit_entry *entry)
 }
 
 /* Pruning is an entry itself. So it waits until the first block is overdue by @slack_ms. */
-static int find_expired(struct sr_view *view, uint64_t before_ms, uint64_t slack_ms,
-                        uint64_t until_max, struct sr_audit_link *ret, struct sr_err *err)
+static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_ms,
+                        uint64_t slack_ms, uint64_t until_max, struct sr_audit_link *ret,
+                        struct sr_err *err)
 {
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     struct sr_audit_block block;
@@ -117,8 +118,11 @@ static int find_expired(struct sr_view *view, uint64_t before_ms, uint64_t slack
         status = sr_audit_next(&cursor, &block, err);
         status =
             status == SR_OK ? sr_audit_block_each(&block, keep_newest, &newest_ms, err) : status;
+        if (status == SR_OK && newest_ms > now_ms) {
+            continue; /* a clock was wrong: it expires with the blocks after it */
+        }
         if (status != SR_OK || block.end.number > until_max ||
-            newest_ms >= before_ms - (i == 0 ? slack_ms : 0)) {
+            newest_ms >= before_ms - (ret->number == 0 ? slack_ms : 0)) {
             break;
         }
         *ret = block.end;
@@ -138,9 +142,9 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
         return SR_OK;
     }
     int status = sr_view_open(store, &view, err);
-    status = status == SR_OK
-                 ? find_expired(view, now_ms - retention_ms, slack_ms, until_max, &base, err)
-                 : status;
+    status = status == SR_OK ? find_expired(view, now_ms, now_ms - retention_ms, slack_ms,
+                                            until_max, &base, err)
+                             : status;
     sr_view_close(view);
     if (status == SR_OK && base.number > 0) {
         status = sr_store_archive_secret(store, &secret, err);

@@ -170,10 +170,10 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
             status = sr_requests_find(store, &name, outcome, err);
         }
         if (status == SR_OK) {
+            sr_audit_repeated(store, outcome);
             status = sr_subject_answer_open(store, outcome, err);
         }
         if (status != SR_NOT_FOUND) {
-            store->applying->audit.is_silent = true;
             return status;
         }
     }

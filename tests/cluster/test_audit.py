@@ -19,7 +19,7 @@ from search import in_directory
 
 @pytest.fixture(scope="module")
 def audited(tmp_path_factory):
-    cluster = Cluster(tmp_path_factory.mktemp("audited"), 1)
+    cluster = Cluster(tmp_path_factory.mktemp("audited"), 1, client={"loops": 1})
     configure(cluster.nodes)
     try:
         cluster.start()
@@ -141,6 +141,13 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
                     channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=PATIENCE_S)
     recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
     assert 200 <= recorded < 250
+    audited.etcdctl("auth", "enable")  # with the users of the test before
+    with audited.channel(audited.nodes[0].client_port, "flood") as channel:
+        for _ in range(5):
+            with pytest.raises(grpc.RpcError):
+                next(call(channel, "Auth/Authenticate", m.AuthenticateRequest(name="ann", password="guess")))
+    audited.etcdctl("auth", "disable")
+    assert len(search(audited, "--user", "flood", "--operation", "auth.login")) == 5
 
     def left_out():
         time.sleep(0.5)
@@ -154,12 +161,18 @@ def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
     node = audited.nodes[0]
     assert node.stop() == 0
     audited.storage = {"disk_reserve_bytes": 1 << 40}
+    node.administrators = ["app"]
     configure([node], retention_ms=1000)
     audited.start()
     wait_for(lambda: "NOSPACE" in audited.etcdctl("alarm", "list").stdout, "the alarm")
     with pytest.raises(grpc.RpcError, match="space exceeded"):
         ask(audited, "KV/Range", m.RangeRequest(key=b"person/1"))
     assert "space exceeded" in m.WatchResponse.FromString(ask(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
+    audited.pki.client("busy")
+    with audited.channel(node.client_port, "busy") as channel, pytest.raises(grpc.RpcError, match="space exceeded"):
+        for done in range(100):
+            next(call(channel, "KV/DeleteRange", m.DeleteRangeRequest(key=b"x", range_end=b"x" * 20000)))
+    assert done >= 10
     audited.etcdctl("del", "person/ann-smith")
     audited.etcdctl("compact", str(audited.revision()))
     assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
@@ -169,6 +182,7 @@ def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
 
 def test_files_that_disagree_and_pruning(cluster, tmp_path):
     first, second, third = cluster.nodes
+    early = tmp_path / "early"
 
     def restart(node, **section):
         assert node.stop() == 0
@@ -190,8 +204,9 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
     assert status(cluster)["policy"] == {"enabled": True, "reads": ["a/", "b/"], "retention_ms": 2192 * 86400000}
     assert len(search(cluster, "--operation", "audit.extend")) == 2
 
+    head = told(cluster, "audit", "export", early)[0]
     assert told(cluster, "audit", "adopt", nodes=[third])[0]["policy"]["reads"] == ["b/"]
-    wait_for(lambda: status(cluster)["log"]["first"] > 1, "pruning")
+    wait_for(lambda: status(cluster)["log"]["first"] > head["last"], "pruning")
     restart(third)
     cluster.strongroom("audit", "adopt")
     cluster.put("b/1", "no entry")
@@ -199,6 +214,23 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
     signer = verify(cluster)[2]["signed_by"]
     cluster.strongroom("audit", "export", tmp_path / "export")
     assert verify(cluster, tmp_path / "export", "--signed-by", signer)[0]["first"] > 1
+    for words in ((tmp_path / "export", "--anchor", "1:" + "0" * 64), (early, "--nodes")):
+        assert "unanchored" in Command(cluster).fails(1, "audit", "verify", *words)
+
+
+def test_what_must_be_recorded_is_not_read_before_the_audit_begins(tmp_path):
+    cluster = Cluster(tmp_path, 3)
+    configure(cluster.nodes)
+    try:
+        cluster.nodes[0].start()
+        wait_for(cluster.nodes[0].status, "the node to answer")
+        ask(cluster, "KV/Range", m.RangeRequest(key=b"other", serializable=True))
+        for method, request in (("KV/Range", m.RangeRequest(key=b"person/1", serializable=True)),
+                                ("Watch/Watch", watching(b"person/1"))):
+            with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
+                ask(cluster, method, request)
+    finally:
+        cluster.close()
 
 
 def test_a_node_names_the_entry_that_was_edited_on_its_disk(one_node):

@@ -76,7 +76,8 @@ def test_through_chaos_and_a_restore(there, record_property):
     assert restored.returncode == 0, restored.stderr
     cluster.nodes[0].audit = None  # the policy comes back, too
     chaos.check(cluster, there.start())
-    assert len(verify(cluster, export, "--nodes", "--manifests", there.target)) == 2
+    assert "foreign" in sr.fails(1, "audit", "verify", export, "--nodes")
+    assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", there.target)) == 2
     assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
     assert status(cluster)["policy"]["reads"] == ["person/"]
 

@@ -63,7 +63,8 @@ static void each_command_has_its_entry(void **state)
     assert_entries(txn(request), "txn ok c:a r:b c ");
     Strongroom__Command *with_previous = del(delete_request("a", "b"));
     with_previous->delete_range->prev_kv = true;
-    assert_entries(with_previous, "delete_range ok r:a b d:a b ");
+    assert_entries(with_id(with_previous, 2), "delete_range ok r:a b d:a b ");
+    assert_entries(with_previous, "repeated ok first_revision=4 ");
     assert_entries(grant(26, 60), "lease.grant ok TTL=60 ID=1a ");
     applied(*state, under(put_text("l", ""), 26));
     assert_entries(expire(26, 1, COMMANDS_TERM), "lease.expire ok id=1a number=1 term=5 d:l ");
@@ -92,11 +93,17 @@ static void no_key_of_a_large_lease_is_left_out(void **state)
         applied(*state, under(put_long(i), 1));
     }
     const char *text = entries_of(*state, revoke_lease(1));
-    assert_non_null(strstr(text, "continued ok"));
+    assert_non_null(strstr(text, "lease.revoke.continued ok"));
     for (; *text != 0; text++) {
         count += *text == ':';
     }
     assert_int_equal(count, 200);
+
+    Etcdserverpb__TxnRequest *failing = txn_request();
+    for (unsigned i = 0; i < 100; i++) {
+        then(failing, op_put(under(put_long(i), 1)->put));
+    }
+    assert_in_range(strlen(entries_of(*state, txn(failing))), 800, 1100);
 }
 
 static Strongroom__Command *pruning(struct sr_buf *mark, uint64_t member_id)
@@ -122,7 +129,7 @@ static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t n
     return sr_store_audit_span(fixture->store).base.number;
 }
 
-/* Entry N has the time N. */
+/* Entry N has the time N, but for one from a fast clock. */
 static void fill(struct fixture *fixture, unsigned count)
 {
     applied(fixture, init_voters(3));
@@ -130,7 +137,7 @@ static void fill(struct fixture *fixture, unsigned count)
     applied(fixture, audit_on());
     for (unsigned i = 2; i <= count; i++) {
         Strongroom__Command *command = with_id(put_long(i % 10), i);
-        command->wall_ms = i;
+        command->wall_ms = i == 50 ? 5000 : i;
         applied(fixture, command);
     }
     fixture_flush(fixture);
