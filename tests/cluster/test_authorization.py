@@ -135,6 +135,9 @@ METHODS = [
     ("etcdserverpb.Auth/RoleGrantPermission", field(1, "nobody") + field(2, field(2, "a")), ROOT),
     ("etcdserverpb.Auth/RoleRevokePermission", field(1, "nobody") + field(2, "a"), ROOT),
     ("etcdserverpb.Auth/Authenticate", field(1, "writer") + field(2, "writer"), ALL),
+    ("strongroom.v1.Audit/Status", b"", ROOT),
+    ("strongroom.v1.Audit/Read", b"", ROOT),
+    ("strongroom.v1.Audit/Adopt", b"", ROOT),
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
     ("strongroom.v1.Node/Seal", b"", ALL),  # users do not count, and this certificate is refused
