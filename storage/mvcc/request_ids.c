@@ -45,18 +45,22 @@ void sr_requests_begin(struct sr_store *store)
     sr_request_ring_begin(store->requests, store->apply.requests.first);
 }
 
-int sr_request_name(const Strongroom__Command *command, struct sr_request_name *ret,
-                    struct sr_err *err)
+int sr_request_name(const Strongroom__Command *command, const char *user,
+                    struct sr_request_name *ret, struct sr_err *err)
 {
-    size_t actor_size = strnlen(command->actor, SR_ACTOR_BYTES_MAX);
-    uint8_t text[4 + SR_REQUEST_ID_BYTES + SR_ACTOR_BYTES_MAX];
+    struct sr_buf text = {0};
     sr_check(command->request_id.len == SR_REQUEST_ID_BYTES);
-    sr_put_u32(text, (uint32_t)command->operation_case);
-    memcpy(text + 4, command->request_id.data, SR_REQUEST_ID_BYTES);
-    memcpy(text + 4 + SR_REQUEST_ID_BYTES, command->actor, actor_size);
+    sr_buf_append_u32(&text, (uint32_t)command->operation_case);
+    sr_buf_append(&text, command->request_id.data, SR_REQUEST_ID_BYTES);
+    sr_buf_append(&text, command->actor, strnlen(command->actor, SR_ACTOR_BYTES_MAX));
+    if (*user != 0) {
+        sr_buf_append_u8(&text, 0);
+        sr_buf_append(&text, user, strlen(user));
+    }
     uint8_t digest[EVP_MAX_MD_SIZE];
-    if (EVP_Digest(text, 4 + SR_REQUEST_ID_BYTES + actor_size, digest, NULL, EVP_sha256(), NULL) !=
-        1) {
+    bool is_hashed = EVP_Digest(text.data, text.size, digest, NULL, EVP_sha256(), NULL) == 1;
+    sr_buf_close(&text);
+    if (!is_hashed) {
         return sr_err_set(err, SR_CRYPTO, "request id: SHA-256 failed");
     }
     memcpy(ret->bytes, digest, sizeof(ret->bytes));

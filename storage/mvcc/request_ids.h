@@ -42,9 +42,9 @@ struct sr_remembered {
     uint8_t body[];
 };
 
-/* The name of a command with an id. SR_CRYPTO. */
-int sr_request_name(const Strongroom__Command *command, struct sr_request_name *ret,
-                    struct sr_err *err);
+/* The name of a command with an id, for @user, who may be "". SR_CRYPTO. */
+int sr_request_name(const Strongroom__Command *command, const char *user,
+                    struct sr_request_name *ret, struct sr_err *err);
 
 /* Look for a remembered answer, and set error, revision and body of @ret to it. The error is
  * SR_API_ANSWER_FORGOTTEN when the answer was too large to keep. SR_NOT_FOUND (without @err) when

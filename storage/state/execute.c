@@ -6,6 +6,7 @@
  */
 #include "base/check.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/validate.h"
 #include "storage/mvcc/request_ids.h"
@@ -154,6 +155,26 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
                                      : SR_OK;
 }
 
+/* An answer may have records, so it belongs to its user. The first try may have come before that
+ * was so, or before authentication was on. SR_NOT_FOUND: remember the answer under @ret_name. */
+static int find_first_answer(struct sr_store *store, const Strongroom__Command *command,
+                             struct sr_request_name *ret_name, struct sr_outcome *outcome,
+                             struct sr_err *err)
+{
+    int status = sr_request_name(command, "", ret_name, err);
+    status = status == SR_OK ? sr_requests_find(store, ret_name, outcome, err) : status;
+    if (status != SR_NOT_FOUND || command->user == NULL || *command->user->user == 0) {
+        return status;
+    }
+    const struct sr_part *cluster = store->parts[SR_PART_CLUSTER];
+    struct sr_request_name own = {0};
+    status = sr_request_name(command, command->user->user, &own, err);
+    if (cluster != NULL && cluster->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
+        *ret_name = own;
+    }
+    return status == SR_OK ? sr_requests_find(store, &own, outcome, err) : status;
+}
+
 int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
                     struct sr_outcome *outcome, struct sr_err *err)
 {
@@ -165,10 +186,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         return checked;
     }
     if (has_id) {
-        int status = sr_request_name(command, &name, err);
-        if (status == SR_OK) {
-            status = sr_requests_find(store, &name, outcome, err);
-        }
+        int status = find_first_answer(store, command, &name, outcome, err);
         if (status == SR_OK) {
             sr_audit_repeated(store, outcome);
             status = sr_subject_answer_open(store, outcome, err);

@@ -75,6 +75,19 @@ def token_of(cluster, node, name, password):
                              timeout=PATIENCE_S).token
 
 
+def test_a_remembered_answer_is_for_its_user_alone(guarded):
+    node = guarded.nodes[0]
+
+    def put(user, password, key):
+        metadata = [("token", token_of(guarded, node, user, password)), ("strongroom-request-id", "ab" * 16)]
+        return etcdrpc.KVStub(node.channel()).Put(etcdrpc.PutRequest(key=key, prev_kv=True), metadata=metadata,
+                                                  timeout=PATIENCE_S).prev_kv.value
+    guarded.etcdctl(*ROOT, "put", "hidden", "secret")
+    assert put("root", "open sesame", b"hidden") == b"secret"
+    assert put("writer", "www", b"care/new") == b""
+    assert put("root", "open sesame", b"hidden") == b"secret"
+
+
 def get(cluster, node, token, key):
     stub = etcdrpc.KVStub(cluster.channel(node.client_port))
     return stub.Range(etcdrpc.RangeRequest(key=key), metadata=[("token", token)],
