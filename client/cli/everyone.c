@@ -35,13 +35,19 @@ static struct visit *visit_at(struct everyone *everyone, char *url)
     return visit;
 }
 
+static void name_visit(struct visit *visit, const Strongroom__V1__NodeAddress *member)
+{
+    visit->is_disputed |= visit->id != 0 && visit->id != member->id;
+    visit->id = visit->is_disputed ? 0 : member->id;
+    visit->name = visit->is_disputed ? visit->url : member->name;
+}
+
 static void visit_member(struct everyone *everyone, const Strongroom__V1__NodeAddress *member)
 {
     for (size_t i = 0; i < member->n_client_urls && i < SR_CLIENT_URLS_MAX; i++) {
         struct visit *visit = visit_at(everyone, member->client_urls[i]);
-        if (visit != NULL && visit->id == 0) {
-            visit->id = member->id;
-            visit->name = member->name;
+        if (visit != NULL) {
+            name_visit(visit, member);
         }
     }
 }
@@ -63,8 +69,7 @@ static void learn_members(struct visit *visit)
     for (size_t i = 0; i < *count && i < SR_MEMBERS_MAX; i++) {
         const Strongroom__V1__NodeAddress *member = (*members)[i];
         if (*header != NULL && member->id == (*header)->member_id) {
-            visit->id = member->id;
-            visit->name = member->name;
+            name_visit(visit, member);
         } else if (!visit->everyone->only_endpoints) {
             visit_member(visit->everyone, member);
         }

@@ -22,7 +22,8 @@ struct visit {
     const char *name;               /* likewise, or else the URL */
     const ProtobufCMessage *answer; /* NULL: err says why */
     struct sr_err err;
-    bool is_repeat; /* another visit tells what became of its member */
+    bool is_repeat;   /* another visit tells what became of its member */
+    bool is_disputed; /* answers differ on whose it is: then it speaks for no member */
     struct sr_remote remote;
     pthread_t thread;
 };

@@ -75,6 +75,7 @@ static size_t size_of(const cyaml_schema_value_t *value)
 
 static const char *content_of(const cyaml_schema_value_t *value, const char *at)
 {
+    sr_check(at != NULL);
     return (value->flags & CYAML_FLAG_POINTER) != 0 ? *(const char *const *)(const void *)at : at;
 }
 
@@ -126,6 +127,7 @@ static void merge_section(const cyaml_schema_field_t *fields, const char *prefix
 {
     for (const cyaml_schema_field_t *field = fields; field->key != NULL; field++) {
         const cyaml_schema_value_t *value = &field->value;
+        sr_check(old != NULL && fresh != NULL);
         size_t at = field->data_offset;
         const char *from = content_of(value, old + at);
         const char *to = content_of(value, fresh + at);

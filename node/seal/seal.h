@@ -28,8 +28,8 @@ const atomic_bool *sr_seal_flag(void);
 const char *sr_seal_unrecorded(void);
 /* The audit has taken that. */
 void sr_seal_set_recorded(void);
-/* Go back to the seal of @note at once, after an unseal has failed. */
-_Noreturn void sr_seal_again(const char *note);
+/* Go back to the seal with the note @text at once, after an unseal has failed. */
+_Noreturn void sr_seal_again(const char *text);
 /* Call it before the process ends: a seal that has begun must outlast it. */
 void sr_seal_finish(void);
 
