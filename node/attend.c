@@ -3,6 +3,7 @@
  * What the main thread does while the node runs: it reloads at SIGHUP, and tells the audit of
  * seals, unseals and reloads.
  */
+#include <stdio.h>
 #include <time.h>
 
 #include "node/datadir/unrecorded.h"
@@ -21,6 +22,19 @@ void sr_node_ask_stop(struct sr_node *node)
 void sr_node_ask_reload(struct sr_node *node)
 {
     atomic_store(&node->is_reload_asked, true);
+    sem_post(&node->wake);
+}
+
+void sr_node_note(struct sr_node *node, const char *operation, const char *text)
+{
+    char now[SR_UNRECORDED_TIME_BYTES];
+    char detail[1024];
+    struct sr_err err = {0};
+    (void)snprintf(detail, sizeof(detail), "%s: %s", sr_unrecorded_now(now), text);
+    if (sr_unrecorded_add(node->dir.path, false, operation, detail, &err) != SR_OK) {
+        sr_log(SR_LOG_ERROR, "node", "the audit will lack an entry", "operation=%s reason=\"%s\"",
+               operation, err.text);
+    }
     sem_post(&node->wake);
 }
 

@@ -70,7 +70,7 @@ static void survive_signals(void)
 {
     struct sigaction ignore = {.sa_handler = SIG_IGN};
     sr_check(sigaction(SIGPIPE, &ignore, NULL) == 0);
-    sr_check(sigaction(SIGUSR2, &ignore, NULL) == 0);
+    sr_seal_listen();
     struct sigaction hangup = {.sa_handler = on_hangup, .sa_flags = SA_RESTART};
     sr_check(sigaction(SIGHUP, &hangup, NULL) == 0);
 }
@@ -176,6 +176,7 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
         if (status != SR_NO_SPACE) {
             return status;
         }
+        sr_sealed_answer(err); /* an unseal does not wait */
         if (tries % TRIES_PER_LOG_LINE == 0) {
             sr_log(SR_LOG_ERROR, "node", "the start waits for space",
                    "reason=\"%s\" advice=\"make room for what the reason names\"", err->text);

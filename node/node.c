@@ -89,16 +89,6 @@ static int open_storage(struct sr_node *node, struct sr_err *err)
     return status;
 }
 
-static int open_certificates(struct sr_node *node, struct sr_err *err)
-{
-    struct sr_tls_bundle *bundles[SR_PORT_COUNT];
-    int status = sr_renewal_load(node->config, bundles, err);
-    if (status == SR_OK) {
-        node->certificates = sr_certificates_new(bundles);
-    }
-    return status;
-}
-
 static int open_client_loops(struct sr_node *node, struct sr_err *err)
 {
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_CLIENT)};
@@ -233,7 +223,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
         return status;
     }
     status = open_storage(node, err);
-    status = status == SR_OK ? open_certificates(node, err) : status;
+    status = status == SR_OK ? sr_node_open_trust(node, err) : status;
     status = status == SR_OK ? open_client_loops(node, err) : status;
     if (status != SR_OK) {
         return status;
@@ -259,7 +249,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     sr_node_start_services(node, loop_origins);
     status = start_admin(node, err);
     if (status == SR_OK) {
-        sr_renewal_start(node->certificates, node->admin);
+        sr_node_watch_trust(node);
     }
     return status;
 }
@@ -352,7 +342,7 @@ void sr_node_stop(struct sr_node *node)
     for (unsigned i = 0; i < node->loop_count; i++) {
         sr_service_free(node->services[i]);
     }
-    sr_certificates_free(node->certificates);
+    sr_node_close_trust(node);
     sr_rotation_free(node->rotation, atomic_load(&node->failure) == FAILURE_NONE);
     sr_raftlog_close(node->log);
     sr_store_close(node->store);

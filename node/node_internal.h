@@ -78,5 +78,16 @@ void sr_node_configure_services(struct sr_node *node, struct sr_service_context 
 
 /* Do what is asked of the main thread, until the node is to stop. */
 void sr_node_attend(struct sr_node *node);
+/* Have the audit record what has just happened. A failure is only logged: it must not keep a
+ * certificate from being revoked. Blocks; any thread but a loop. */
+void sr_node_note(struct sr_node *node, const char *operation, const char *text);
+
+/* ---- trust.c ---- */
+
+/* Make node->certificates. Errors as of sr_tls_bundle_load. */
+int sr_node_open_trust(struct sr_node *node, struct sr_err *err);
+/* From now on the ports take new files, until sr_certificates_stop. The admin port is up. */
+void sr_node_watch_trust(struct sr_node *node);
+void sr_node_close_trust(struct sr_node *node);
 
 #endif

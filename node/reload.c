@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "node/datadir/unrecorded.h"
 #include "node/net/descriptors.h"
 #include "node/node_internal.h"
 #include "node/preflight.h"
@@ -167,22 +166,6 @@ static void tell(int status, const struct sr_config_changes *changes, const stru
     sr_systemd_notify("STATUS=running");
 }
 
-/* The reload stands even if this fails: it may be what revokes a certificate. */
-static void note_for_audit(struct sr_node *node, const struct sr_settings *taken)
-{
-    char now[SR_UNRECORDED_TIME_BYTES];
-    char names[LIST_BYTES];
-    char detail[sizeof(now) + sizeof(names) + 2];
-    struct sr_err err = {0};
-    (void)snprintf(detail, sizeof(detail), "%s: %s", sr_unrecorded_now(now),
-                   join_names(taken, names));
-    if (sr_unrecorded_add(node->dir.path, false, "node.reload", detail, &err) != SR_OK) {
-        sr_log(SR_LOG_ERROR, "node", "the audit will not have this reload", "reason=\"%s\"",
-               err.text);
-    }
-    sem_post(&node->wake);
-}
-
 int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, struct sr_err *err)
 {
     struct prepared prepared = {0};
@@ -195,7 +178,8 @@ int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, stru
     }
     tell(status, changes, err);
     if (changes->taken.count > 0) {
-        note_for_audit(node, &changes->taken);
+        char names[LIST_BYTES];
+        sr_node_note(node, "node.reload", join_names(&changes->taken, names));
     }
     sr_renewal_unload(prepared.bundles);
     sr_backups_discard(prepared.backups);

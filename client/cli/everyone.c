@@ -24,10 +24,12 @@ static struct visit *visit_at(struct everyone *everyone, char *url)
         }
     }
     if (everyone->count == EVERYONE_MAX) {
+        everyone->is_cut_short = true;
         return NULL;
     }
     struct visit *visit = everyone->visits[everyone->count++] = sr_zalloc(sizeof(*visit));
     visit->everyone = everyone;
+    visit->number = everyone->count - 1;
     visit->name = visit->url = url;
     sr_remote_open_like(&visit->remote, everyone->remote);
     sr_remote_redirect(&visit->remote, &url, 1);
@@ -42,12 +44,13 @@ static void name_visit(struct visit *visit, const Strongroom__V1__NodeAddress *m
     visit->name = visit->is_disputed ? visit->url : member->name;
 }
 
-static void visit_member(struct everyone *everyone, const Strongroom__V1__NodeAddress *member)
+static void visit_member(const struct visit *witness, const Strongroom__V1__NodeAddress *member)
 {
     for (size_t i = 0; i < member->n_client_urls && i < SR_CLIENT_URLS_MAX; i++) {
-        struct visit *visit = visit_at(everyone, member->client_urls[i]);
+        struct visit *visit = visit_at(witness->everyone, member->client_urls[i]);
         if (visit != NULL) {
             name_visit(visit, member);
+            visit->witnesses[witness->number] = true;
         }
     }
 }
@@ -71,7 +74,7 @@ static void learn_members(struct visit *visit)
         if (*header != NULL && member->id == (*header)->member_id) {
             name_visit(visit, member);
         } else if (!visit->everyone->only_endpoints) {
-            visit_member(visit->everyone, member);
+            visit_member(visit, member);
         }
     }
     pthread_mutex_unlock(&mutex);
@@ -107,7 +110,24 @@ static int compare_visits(const void *first, const void *second)
     return order != 0 ? order : (weight_of(a) < weight_of(b)) - (weight_of(a) > weight_of(b));
 }
 
-void everyone_call(struct everyone *everyone)
+/* A member may have addresses that we cannot reach. But one that lies must not answer for another:
+ * so whoever has named the address that failed must have named the good one, too. */
+static bool speaks_for(const struct visit *best, const struct visit *other)
+{
+    if (other->id == 0 || other->id != best->id) {
+        return false;
+    }
+    if (best->answer == NULL || other->answer != NULL) {
+        return true;
+    }
+    bool agreed = other->number >= other->everyone->remote->endpoint_count;
+    for (size_t i = 0; agreed && i < EVERYONE_MAX; i++) {
+        agreed = !other->witnesses[i] || best->witnesses[i];
+    }
+    return agreed;
+}
+
+int everyone_call(struct everyone *everyone)
 {
     pthread_mutex_lock(&mutex);
     for (size_t i = 0; i < everyone->remote->endpoint_count; i++) {
@@ -120,10 +140,17 @@ void everyone_call(struct everyone *everyone)
     }
     pthread_mutex_unlock(&mutex);
     qsort(everyone->visits, everyone->count, sizeof(struct visit *), compare_visits);
+    const struct visit *best = everyone->visits[0];
     for (size_t i = 1; i < everyone->count; i++) {
         struct visit *visit = everyone->visits[i];
-        visit->is_repeat = visit->id != 0 && visit->id == everyone->visits[i - 1]->id;
+        visit->is_repeat = speaks_for(best, visit);
+        best = visit->is_repeat ? best : visit;
     }
+    return !everyone->is_cut_short
+               ? EXIT_DONE
+               : output_failure(everyone->remote->command, EXIT_FAILED,
+                                "give all nodes as --endpoints, with --only",
+                                "the answers name too many addresses: some were NOT CALLED");
 }
 
 void everyone_close(struct everyone *everyone)

@@ -17,6 +17,8 @@
 /* One address. */
 struct visit {
     struct everyone *everyone;
+    size_t number;                /* the endpoints come first */
+    bool witnesses[EVERYONE_MAX]; /* by number: whose answers have named this address */
     char *url;
     uint64_t id;                    /* of its member; 0: not known */
     const char *name;               /* likewise, or else the URL */
@@ -39,6 +41,7 @@ struct everyone {
     /* The rest begins as zeros. */
     struct visit *visits[EVERYONE_MAX]; /* by name, in the end */
     size_t count;
+    bool is_cut_short;
 };
 
 #define EVERYONE_HELP                                                                              \
@@ -48,8 +51,9 @@ struct everyone {
  * exit code. Close @everyone in any case. */
 int everyone_open(int argc, char **argv, void (*print_help)(void), struct everyone *everyone,
                   char **ret_reason);
-/* Returns when all have answered, or their time is over. */
-void everyone_call(struct everyone *everyone);
+/* Returns when all have answered, or their time is over. EXIT_FAILED, which is told: there were too
+ * many addresses. */
+int everyone_call(struct everyone *everyone);
 void everyone_close(struct everyone *everyone);
 
 #endif

@@ -61,7 +61,7 @@ int command_reload(int argc, char **argv)
                                 .answer = &strongroom__v1__reload_response__descriptor};
     int code = everyone_open(argc, argv, print_help, &everyone, NULL);
     if (code == EXIT_DONE) {
-        everyone_call(&everyone);
+        code = everyone_call(&everyone);
     }
     size_t failed = 0;
     for (size_t i = 0; i < everyone.count; i++) {

@@ -27,15 +27,17 @@ static void print_help(void)
 static void wait_until_closed(struct visit *visit)
 {
     const struct everyone *everyone = visit->everyone;
-    for (unsigned waited_ms = 0; waited_ms < visit->remote.timeout_ms; waited_ms += LOOK_MS) {
+    uint64_t until_ns = sr_clock_monotonic_ns() + visit->remote.timeout_ms * UINT64_C(1000000);
+    while (sr_clock_monotonic_ns() < until_ns) {
         (void)sr_clock_sleep(LOOK_MS, NULL);
         if (sr_remote_call(&visit->remote, everyone->method, REMOTE_IDEMPOTENT, everyone->request,
-                           everyone->answer, NULL, &visit->err) == NULL) {
+                           everyone->answer, NULL, &visit->err) == NULL &&
+            visit->remote.code == STRONGROOM_UNAVAILABLE && sr_clock_monotonic_ns() < until_ns) {
             return;
         }
     }
     visit->answer = NULL;
-    sr_err_set(&visit->err, SR_TIMEOUT, "it has agreed, but its port is still open");
+    sr_err_set(&visit->err, SR_TIMEOUT, "it has agreed, but its port was not seen to close");
 }
 
 static int report(const struct everyone *everyone)
@@ -72,8 +74,8 @@ int command_seal(int argc, char **argv)
                                 .then = wait_until_closed};
     int code = everyone_open(argc, argv, print_help, &everyone, &request.reason);
     if (code == EXIT_DONE) {
-        everyone_call(&everyone);
-        code = report(&everyone);
+        code = everyone_call(&everyone);
+        code = report(&everyone) == EXIT_DONE ? code : EXIT_FAILED;
     }
     everyone_close(&everyone);
     return code;

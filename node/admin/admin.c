@@ -236,7 +236,9 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     if (admin->options.is_sealed && route->make != metrics_page) {
         return answer_text(connection,
                            route->make == livez_page ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE,
-                           is_stranger ? "" : "sealed\n");
+                           is_stranger                 ? ""
+                           : *admin->options.unsealing ? "unsealing\n"
+                                                       : "sealed\n");
     }
     struct sr_buf page = {0};
     unsigned status = route->make(admin, connection, &page);

@@ -35,6 +35,7 @@ struct sr_admin_options {
     const char *zone;
     const char *cluster_name;
     const struct sr_admin_reloads *reloads; /* NULL: there are none */
+    const atomic_bool *unsealing;           /* with is_sealed: it may have keys again */
     bool is_sealed;                         /* then only cluster_id counts of what follows */
     const struct sr_consensus *consensus;
     struct sr_store *store;

@@ -97,7 +97,7 @@ static bool is_own(gnutls_session_t session)
 bool sr_admin_tls_is_trusted(const struct sr_admin_tls *tls, gnutls_session_t session)
 {
     if (is_own(session)) {
-        return true;
+        return !sr_tls_bundle_is_revoked(tls->bundle);
     }
     char purpose[] = GNUTLS_KP_TLS_WWW_CLIENT;
     gnutls_typed_vdata_st wanted = {.type = GNUTLS_DT_KEY_PURPOSE_OID,

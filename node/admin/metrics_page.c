@@ -42,7 +42,7 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_integer(page, "node_info", (const char *)labels.data, 1);
     sr_buf_close(&labels);
     sr_exposition_single(page, "sealed", "1 while this node is sealed.", SR_FAMILY_GAUGE,
-                         node->is_sealed);
+                         node->is_sealed && !*node->unsealing);
     sr_exposition_single(page, "reload_refused", "1 if the last reload was refused.",
                          SR_FAMILY_GAUGE, node->reloads != NULL && node->reloads->is_refused);
     sr_exposition_single(page, "reload_needs_restart",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Binds the watcher of certificate files to the configuration, and to the admin port.
+ * Reads the bundles that a configuration names.
  */
 #include "node/admin/renewal.h"
 
@@ -35,14 +35,4 @@ void sr_renewal_unload(struct sr_tls_bundle *bundles[SR_PORT_COUNT])
         sr_tls_bundle_free(bundles[i]);
         bundles[i] = NULL;
     }
-}
-
-static int renew_admin(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err)
-{
-    return sr_admin_renew_tls(arg, bundle, err);
-}
-
-void sr_renewal_start(struct sr_certificates *certificates, struct sr_admin *admin)
-{
-    sr_certificates_start(certificates, renew_admin, admin);
 }

@@ -16,7 +16,5 @@ int sr_renewal_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR
                     struct sr_err *err);
 /* Free what that has read. */
 void sr_renewal_unload(struct sr_tls_bundle *bundles[SR_PORT_COUNT]);
-/* From now on the ports take new files. Call sr_certificates_stop before @admin stops. */
-void sr_renewal_start(struct sr_certificates *certificates, struct sr_admin *admin);
 
 #endif

@@ -42,7 +42,7 @@ bool sr_seal_is_marked(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES])
 {
     char path[PATH_MAX];
     if (access(runtime_mark(path), F_OK) != 0 &&
-        access(path_of(data_dir, "sealed", path), F_OK) != 0) {
+        access(path_of(data_dir, "sealed", path), F_OK) != 0 && errno != EIO && errno != ESTALE) {
         return false;
     }
     memset(ret_note, 0, SR_SEAL_NOTE_BYTES);

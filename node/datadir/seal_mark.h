@@ -17,7 +17,7 @@
 /* Write the mark, and sync it. Under systemd a second one goes into the runtime directory first,
  * which needs no disk. SR_IO, SR_NO_SPACE. */
 int sr_seal_mark(const char *data_dir, const char *note, struct sr_err *err);
-/* Whether there is a mark. An empty one counts. */
+/* Whether there is a mark. An empty one counts, and so does a disk that cannot tell. */
 bool sr_seal_is_marked(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES]);
 /* Remove marks and socket. SR_IO. */
 int sr_seal_unmark(const char *data_dir, struct sr_err *err);

@@ -29,8 +29,7 @@ struct sr_certificates {
     pthread_mutex_t changing; /* held while ports get bundles; guards the next two */
     int64_t warned_day;       /* the last day with warnings, counted from 1970 */
     size_t warned_ended;      /* how many had ended then */
-    sr_certificates_renew *renew_admin;
-    void *arg;
+    struct sr_certificates_owner owner;
     pthread_t thread;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -127,7 +126,7 @@ static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
     bool changed = !sr_tls_bundle_equals(old, bundle);
     sr_tls_bundle_free(old);
     if (changed && which == SR_PORT_ADMIN &&
-        certificates->renew_admin(certificates->arg, bundle, err) != SR_OK) {
+        certificates->owner.renew_admin(certificates->owner.arg, bundle, err) != SR_OK) {
         return sr_err_prefix(err, "admin.tls");
     }
     sr_tls_port_set(port->tls, sr_tls_bundle_reference(bundle));
@@ -136,6 +135,9 @@ static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
         certificates->warned_day = 0;
         sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
                sr_port_name(which), days_until(sr_tls_bundle_ends(bundle).own));
+    }
+    if (changed && certificates->owner.on_taken != NULL) {
+        certificates->owner.on_taken(certificates->owner.arg, which, bundle);
     }
     *ret_changed = changed;
     return SR_OK;
@@ -147,6 +149,13 @@ int sr_certificates_replace(struct sr_certificates *certificates,
 {
     int status = SR_OK;
     pthread_mutex_lock(&certificates->changing);
+    for (size_t i = 0; i < SR_PORT_COUNT && status == SR_OK; i++) {
+        if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
+            struct sr_tls_bundle *old = sr_tls_port_get(certificates->ports[i].tls);
+            status = sr_tls_bundle_check_lists(old, bundles[i], err);
+            sr_tls_bundle_free(old);
+        }
+    }
     for (int i = SR_PORT_ADMIN; i >= 0 && status == SR_OK; i--) {
         if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
             status = take_bundle(certificates, (enum sr_port)i, bundles[i], &ret_changed[i], err);
@@ -158,12 +167,12 @@ int sr_certificates_replace(struct sr_certificates *certificates,
 
 /* A mistake must not reach all nodes at once (decision 0035). */
 static int check_no_worse(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
-                          struct sr_err *err)
+                          const char *name, struct sr_err *err)
 {
     const char *fault =
         sr_tls_bundle_chain_fault(old) == NULL ? sr_tls_bundle_chain_fault(fresh) : NULL;
-    if (fault == NULL && sr_tls_bundle_fault(old, NULL) == NULL) {
-        fault = sr_tls_bundle_fault(fresh, NULL);
+    if (fault == NULL && sr_tls_bundle_fault(old, name) == NULL) {
+        fault = sr_tls_bundle_fault(fresh, name);
     }
     return fault == NULL ? SR_OK
                          : sr_err_set(err, SR_REFUSED, "certificate %s: %s",
@@ -178,9 +187,11 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
     struct sr_tls_bundle *old = sr_tls_port_get(port->tls);
     struct sr_tls_bundle *fresh = NULL;
     struct sr_err err = {0};
+    const char *name = which == SR_PORT_PEER ? certificates->owner.name : NULL;
     bool is_current = !sr_tls_bundle_is_stale(old) ||
                       (sr_tls_bundle_load(sr_tls_bundle_files(old), &fresh, &err) == SR_OK &&
-                       check_no_worse(old, fresh, &err) == SR_OK &&
+                       sr_tls_bundle_check_lists(old, fresh, &err) == SR_OK &&
+                       check_no_worse(old, fresh, name, &err) == SR_OK &&
                        take_bundle(certificates, which, fresh, &(bool){false}, &err) == SR_OK);
     if (!is_current && strcmp(err.text, port->complaint) != 0) {
         (void)snprintf(port->complaint, sizeof(port->complaint), "%s", err.text);
@@ -250,11 +261,10 @@ struct sr_certificates *sr_certificates_new(struct sr_tls_bundle *bundles[SR_POR
     return certificates;
 }
 
-void sr_certificates_start(struct sr_certificates *certificates, sr_certificates_renew *renew_admin,
-                           void *arg)
+void sr_certificates_start(struct sr_certificates *certificates,
+                           const struct sr_certificates_owner *owner)
 {
-    certificates->renew_admin = renew_admin;
-    certificates->arg = arg;
+    certificates->owner = *owner;
     sr_check(!certificates->is_running && !certificates->is_stopping);
     sr_check(pthread_create(&certificates->thread, NULL, watch_certificates, certificates) == 0);
     pthread_setname_np(certificates->thread, "sr-certificates");

@@ -35,11 +35,19 @@ int sr_certificates_replace(struct sr_certificates *certificates,
 /* Read the files that have changed, and take them unless they are worse than those in use. The
  * thread does this. */
 void sr_certificates_look(struct sr_certificates *certificates);
-/* The admin port has another TLS library, and must be told. If this fails, it keeps what it has. */
-typedef int sr_certificates_renew(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err);
-/* Start and stop the thread that watches; each at most once. */
-void sr_certificates_start(struct sr_certificates *certificates, sr_certificates_renew *renew_admin,
-                           void *arg);
+
+struct sr_certificates_owner {
+    const char *name; /* that the certificate of the peer port must have; borrowed */
+    /* The admin port has another TLS library, and must be told. If this fails, it keeps what it
+     * has. */
+    int (*renew_admin)(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err);
+    /* @port has other content now. NULL: nobody cares. */
+    void (*on_taken)(void *arg, enum sr_port port, const struct sr_tls_bundle *bundle);
+    void *arg;
+};
+/* Start and stop the thread that watches; each at most once. @owner is copied. */
+void sr_certificates_start(struct sr_certificates *certificates,
+                           const struct sr_certificates_owner *owner);
 void sr_certificates_stop(struct sr_certificates *certificates);
 void sr_certificates_free(struct sr_certificates *certificates); /* NULL is fine */
 

@@ -32,6 +32,11 @@ const char *sr_tls_bundle_chain_fault(const struct sr_tls_bundle *bundle);
 /* Why @bundle keeps connections from being made now, whatever its CAs are, as a static text; or
  * NULL. @name, unless NULL, is a DNS name that its certificate must have. */
 const char *sr_tls_bundle_fault(const struct sr_tls_bundle *bundle, const char *name);
+/* SR_REFUSED: @fresh has lists, but for a CA that stays it has none, or an older one than @old. */
+int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
+                              struct sr_err *err);
+/* Whether its lists name its own certificate. */
+bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle);
 /* Whether the revocation lists let in who shows the @count DER certificates of @chain. */
 bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
                           size_t count);

@@ -29,15 +29,21 @@ static X509 *find_signer(STACK_OF(X509) * cas, X509_CRL *list)
     return NULL;
 }
 
+static X509 *find_issuer(const struct sr_tls_bundle *bundle, X509_CRL *list)
+{
+    X509 *signer = find_signer(bundle->cas, list);
+    signer = signer != NULL ? signer : find_signer(bundle->chain, list);
+    ERR_clear_error();
+    return signer;
+}
+
 /* Returns what is wrong with @file, or NULL. */
 static const char *read_lists(struct sr_tls_bundle *bundle, BIO *file)
 {
     X509_CRL *list = NULL;
     while ((list = PEM_read_bio_X509_CRL(file, NULL, NULL, NULL)) != NULL) {
         sr_check(sk_X509_CRL_push(bundle->lists, list) > 0);
-        X509 *signer = find_signer(bundle->cas, list);
-        signer = signer != NULL ? signer : find_signer(bundle->chain, list);
-        ERR_clear_error();
+        X509 *signer = find_issuer(bundle, list);
         if (signer == NULL) {
             return "no CA of this port has signed it: take the list out, or add its issuer to ca";
         }
@@ -72,6 +78,39 @@ int sr_tls_load_lists(struct sr_tls_bundle *bundle, struct sr_err *err)
                          : sr_err_set(err, SR_INVALID, "revocation list %s: %s", path, fault);
 }
 
+static bool is_older(const X509_CRL *a, const X509_CRL *b)
+{
+    ASN1_INTEGER *first = X509_CRL_get_ext_d2i(a, NID_crl_number, NULL, NULL);
+    ASN1_INTEGER *second = X509_CRL_get_ext_d2i(b, NID_crl_number, NULL, NULL);
+    int order = first != NULL && second != NULL
+                    ? ASN1_INTEGER_cmp(first, second)
+                    : ASN1_TIME_compare(X509_CRL_get0_lastUpdate(a), X509_CRL_get0_lastUpdate(b));
+    ASN1_INTEGER_free(first);
+    ASN1_INTEGER_free(second);
+    return order < 0;
+}
+
+int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
+                              struct sr_err *err)
+{
+    for (int i = 0; fresh->files.crl != NULL && i < sk_X509_CRL_num(old->lists); i++) {
+        X509_CRL *list = sk_X509_CRL_value(old->lists, i);
+        const X509 *issuer = find_issuer(fresh, list);
+        bool is_kept = issuer == NULL;
+        for (int k = 0; !is_kept && k < sk_X509_CRL_num(fresh->lists); k++) {
+            is_kept = sk_X509_value(fresh->list_issuers, k) == issuer &&
+                      !is_older(sk_X509_CRL_value(fresh->lists, k), list);
+        }
+        if (!is_kept) {
+            return sr_err_set(
+                err, SR_REFUSED,
+                "revocation list %s: a CA's list is missing, or older than the one in force",
+                fresh->files.crl);
+        }
+    }
+    return SR_OK;
+}
+
 /* ---- Judging ---- */
 
 static bool has_expired(const X509_CRL *list)
@@ -100,6 +139,11 @@ int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * ch
         }
     }
     return verdict;
+}
+
+bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle)
+{
+    return sr_tls_lists_verdict(bundle, bundle->chain) == X509_V_ERR_CERT_REVOKED;
 }
 
 /* Whether @top is one of the CAs, or was signed with the key of one. */

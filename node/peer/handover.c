@@ -8,14 +8,17 @@
  *   DRAINING     frames wait. The answer to a ping shows that all earlier ones have arrived
  *   GREETING     the hello on the new connection makes the member close the old one
  *
- * So frames wait for two round trips. After a failure the old connection goes on.
+ * So frames wait for two round trips. After a failure the old connection goes on, unless the member
+ * has taken the hello: then the link is lost, as any may be.
  */
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/net/address.h"
 #include "node/peer/peers_internal.h"
 
-#define HOLD_TICKS_MAX 2
+#define DRAINING_TICKS_MAX 2
+#define GREETING_TICKS_MAX (DRAINING_TICKS_MAX + GREET_TIMEOUT_MS / PING_INTERVAL_MS)
+#define REST_TICKS         10
 
 static void ignore_open(void *arg, struct sr_stream *stream)
 {
@@ -53,6 +56,14 @@ void handover_cancel(struct outgoing *outgoing)
     sr_buf_close(&handover->held);
     link_input_close(&handover->input);
     *handover = (struct handover){0};
+}
+
+static void give_up(struct outgoing *outgoing, const char *reason)
+{
+    sr_log(SR_LOG_WARN, "peer", "link not renewed", "member=%s reason=\"%s\"",
+           outgoing->member->name, reason);
+    handover_cancel(outgoing);
+    outgoing->handover.rest_ticks = REST_TICKS;
 }
 
 static void on_open(void *arg, struct sr_stream *stream)
@@ -102,15 +113,15 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
         outgoing->stream = stream;
         sr_stream_redirect(stream, &outgoing_events);
         sr_log(SR_LOG_INFO, "peer", "link renewed", "member=%s", outgoing->member->name);
-    }
-    if (greeting.is_answered || status != SR_OK) {
         handover_cancel(outgoing);
+    } else if (greeting.is_answered || status != SR_OK) {
+        give_up(outgoing, "the hello was refused");
     }
 }
 
 static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *reason)
 {
-    handover_cancel(arg);
+    give_up(arg, reason->text);
     on_gone(arg, stream, reason);
 }
 
@@ -136,10 +147,14 @@ static void begin(struct outgoing *outgoing)
 void handover_tick(struct outgoing *outgoing)
 {
     struct handover *handover = &outgoing->handover;
-    if (handover->state >= HANDOVER_DRAINING && ++handover->ticks >= HOLD_TICKS_MAX) {
-        handover_cancel(outgoing);
-    } else if (handover->state == HANDOVER_NONE &&
-               sr_stream_standing(outgoing->stream) != SR_TLS_GOOD) {
+    enum sr_tls_standing standing = sr_stream_standing(outgoing->stream);
+    unsigned ticks_max =
+        handover->state == HANDOVER_GREETING ? GREETING_TICKS_MAX : DRAINING_TICKS_MAX;
+    if (handover->state >= HANDOVER_DRAINING && ++handover->ticks >= ticks_max) {
+        give_up(outgoing, "no answer in time");
+    } else if (handover->rest_ticks > 0 && standing != SR_TLS_CA_DROPPED) {
+        handover->rest_ticks--;
+    } else if (handover->state == HANDOVER_NONE && standing != SR_TLS_GOOD) {
         begin(outgoing);
     }
 }

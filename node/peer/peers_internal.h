@@ -80,8 +80,9 @@ struct handover {
     enum { HANDOVER_NONE, HANDOVER_CONNECTING, HANDOVER_DRAINING, HANDOVER_GREETING } state;
     struct sr_stream *stream;
     struct link_input input;
-    struct sr_buf held; /* frames that wait, from DRAINING on */
-    unsigned ticks;     /* since they wait */
+    struct sr_buf held;  /* frames that wait, from DRAINING on */
+    unsigned ticks;      /* since they wait */
+    unsigned rest_ticks; /* after a failure */
 };
 
 /* For how many ticks a link may stay after its CA was dropped: the time for a handover. */

@@ -123,13 +123,24 @@ static void on_signal(int number)
     sem_post(&to_seal);
 }
 
+void sr_seal_listen(void)
+{
+    sr_check(sem_init(&to_seal, 0, 0) == 0 && sem_init(&to_mark, 0, 0) == 0);
+    struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
+    sr_check(sigaction(SIGUSR2, &action, NULL) == 0);
+}
+
+void sr_seal_forget_signals(void)
+{
+    while (sem_trywait(&to_seal) == 0) {
+    }
+}
+
 void sr_seal_arm(char **argv, const char *data_dir)
 {
     arguments = argv;
     (void)snprintf(directory, sizeof(directory), "%s", data_dir);
-    sr_check(sem_init(&to_seal, 0, 0) == 0 && sem_init(&to_mark, 0, 0) == 0);
+    sr_wipe_prepare();
     sr_thread_start_detached("sr-seal", run_sealer);
     sr_thread_start_detached("sr-seal-mark", run_marker);
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
-    sr_check(sigaction(SIGUSR2, &action, NULL) == 0);
 }

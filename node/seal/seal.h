@@ -18,7 +18,11 @@
 /* How long the answer and the audit entry have, before the process ends. */
 #define SR_SEAL_GRACE_MS 300
 
-/* Start the thread. From now on SIGUSR2 seals. @argv is that of main. Call it once. */
+/* Call it first: from now on SIGUSR2 is remembered. */
+void sr_seal_listen(void);
+/* Those that came while the node was sealed have had their way. Before sr_seal_arm. */
+void sr_seal_forget_signals(void);
+/* Start the thread, which also seals at SIGUSR2. @argv is that of main. Call it once. */
 void sr_seal_arm(char **argv, const char *data_dir);
 /* Begin, unless that has happened. Returns at once. Any thread. */
 void sr_seal_begin(const char *actor, const char *reason);

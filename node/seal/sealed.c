@@ -33,6 +33,8 @@ static struct {
     char note[SR_SEAL_NOTE_BYTES];
     struct sr_config *config; /* what the admin port borrows */
     struct sr_admin *admin;
+    struct sr_certificates *certificates; /* of that port alone */
+    atomic_bool is_unsealing;
     int lock;
     int listener;
     int caller; /* waits for the outcome of its unseal */
@@ -83,7 +85,12 @@ bool sr_sealed_is(const struct sr_config *config)
 
 /* ---- Waiting ---- */
 
-static int open_port(const struct sr_config *config, struct sr_err *err)
+static int renew_port(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err)
+{
+    return sr_admin_renew_tls(arg, bundle, err);
+}
+
+static void open_port(const struct sr_config *config, struct sr_err *err)
 {
     struct sr_tls_files tls = {0};
     struct sr_admin_options options = {.listen = config->admin.listen,
@@ -91,14 +98,25 @@ static int open_port(const struct sr_config *config, struct sr_err *err)
                                        .node_name = config->name,
                                        .zone = sr_config_self(config)->zone,
                                        .cluster_name = config->cluster.name,
-                                       .is_sealed = true};
+                                       .is_sealed = true,
+                                       .unsealing = &sealed.is_unsealing};
     if (config->admin.tls != NULL) {
         tls = sr_tls_files_of(config->admin.tls);
+        struct sr_tls_bundle *bundles[SR_PORT_COUNT] = {0};
+        if (sr_tls_bundle_load(&tls, &bundles[SR_PORT_ADMIN], err) != SR_OK) {
+            return;
+        }
+        sr_certificates_free(sealed.certificates);
+        sealed.certificates = sr_certificates_new(bundles);
+        tls.port = sr_certificates_port(sealed.certificates, SR_PORT_ADMIN);
         options.tls = &tls;
     }
     (void)sr_datadir_identity(sealed.dir, &options.cluster_id, &options.member_id,
                               &(struct sr_err){0});
-    return sr_admin_start(&options, &sealed.admin, err);
+    if (sr_admin_start(&options, &sealed.admin, err) == SR_OK && sealed.certificates != NULL) {
+        struct sr_certificates_owner owner = {.renew_admin = renew_port, .arg = sealed.admin};
+        sr_certificates_start(sealed.certificates, &owner);
+    }
 }
 
 /* Get what is still missing. @err has the last failure. */
@@ -106,7 +124,7 @@ static void set_up(const char *path, struct sr_err *err)
 {
     if (sealed.admin == NULL &&
         (sealed.config != NULL || sr_config_load(path, &sealed.config, err) == SR_OK)) {
-        (void)open_port(sealed.config, err);
+        open_port(sealed.config, err);
     }
     sealed.is_marked = sealed.is_marked || sr_seal_mark(sealed.dir, sealed.note, err) == SR_OK;
     if (sealed.listener < 0 &&
@@ -175,6 +193,8 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
         while (waitpid(-1, NULL, WNOHANG) > 0) {
         }
         if (is_asked && take_request(path, config)) {
+            sr_seal_forget_signals();
+            sealed.is_unsealing = true;
             close(sealed.listener);
             close(sealed.lock);
             return SR_OK;
@@ -188,7 +208,10 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
 
 void sr_sealed_close_port(void)
 {
+    sr_certificates_stop(sealed.certificates);
     sr_admin_stop(sealed.admin);
+    sr_certificates_free(sealed.certificates);
+    sealed.certificates = NULL;
     sr_config_free(sealed.config);
     sealed.admin = NULL;
     sealed.config = NULL;
@@ -221,6 +244,11 @@ void sr_sealed_answer(const struct sr_err *failure)
     }
     int status = note_attempt(failure, &err);
     if (failure == NULL && (status != SR_OK || sr_seal_unmark(sealed.dir, &err) != SR_OK)) {
+        failure = &err;
+    }
+    if (failure == NULL && *sr_seal_flag()) {
+        sr_seal_finish(); /* its mark may be the one that we have removed */
+        sr_err_set(&err, SR_REFUSED, "it was sealed again meanwhile");
         failure = &err;
     }
     if (failure != NULL) { /* the start may have had keys already */

@@ -145,36 +145,41 @@ static int run_wiper(void *arg)
 
 /* ---- In the node ---- */
 
+static struct wiper prepared;
+
 static void *run_canary(void *arg)
 {
-    ((struct wiper *)arg)->canary = gettid();
+    prepared.canary = gettid();
     for (;;) {
         pause();
     }
-    return NULL;
+    return arg;
 }
 
-/* If the system has no thread or descriptor left, execve alone has to do. */
-static void start_wiper(struct wiper *wiper, char *stack_top)
+void sr_wipe_prepare(void)
 {
-    pthread_t canary;
+    if (HAS_WIPER && pipe2(prepared.pipe, O_CLOEXEC) == 0) {
+        sr_thread_start_detached("sr-canary", run_canary);
+        while (prepared.canary == 0) {
+            usleep(100);
+        }
+    }
+}
+
+static bool start_wiper(struct wiper *wiper, char *stack_top)
+{
     pthread_attr_t attributes;
     void *own = NULL;
-    if (pipe2(wiper->pipe, O_CLOEXEC) != 0 ||
-        pthread_getattr_np(pthread_self(), &attributes) != 0 ||
-        pthread_attr_getstack(&attributes, &own, &wiper->own_bytes) != 0 ||
-        sr_thread_start(&canary, run_canary, wiper) != 0) {
-        return;
-    }
-    while (wiper->canary == 0) {
-        usleep(100);
+    if (wiper->canary == 0 || pthread_getattr_np(pthread_self(), &attributes) != 0 ||
+        pthread_attr_getstack(&attributes, &own, &wiper->own_bytes) != 0) {
+        return false;
     }
     long limit = sysconf(_SC_OPEN_MAX);
     wiper->descriptors_max = limit < 1 << 20 ? limit : 1 << 20;
     wiper->own_start = (uintptr_t)own;
     wiper->process = getpid();
     wiper->page_bytes = (size_t)sysconf(_SC_PAGESIZE);
-    (void)clone(run_wiper, stack_top, CLONE_VM | SIGCHLD, wiper);
+    return clone(run_wiper, stack_top, CLONE_VM | SIGCHLD, wiper) > 0;
 }
 
 void sr_wipe_and_exec(char *const argv[], char *const envp[], int exit_code)
@@ -182,9 +187,11 @@ void sr_wipe_and_exec(char *const argv[], char *const envp[], int exit_code)
     static const char text[] =
         "level=fatal part=node msg=\"sealed, but cannot run itself again\"\n";
     _Alignas(16) char stack[STACK_BYTES];
-    struct wiper wiper = {0};
-    if (HAS_WIPER) {
-        start_wiper(&wiper, stack + sizeof(stack));
+    struct wiper wiper = prepared; /* on the one stack that is not wiped */
+    if (HAS_WIPER && !start_wiper(&wiper, stack + sizeof(stack))) {
+        static const char warning[] = "level=error part=node msg=\"no process for the wiper: the "
+                                      "old memory is freed, but not overwritten\"\n";
+        sr_log_last_words(warning, sizeof(warning) - 1);
     }
     execve("/proc/self/exe", argv, envp);
     sr_log_last_words(text, sizeof(text) - 1);

@@ -4,10 +4,12 @@
 import json
 import os
 
+import pytest
 from cluster import to_yaml
 from command import told
 
 SOAK = bool(os.environ.get("STRONGROOM_SOAK"))
+soak_only = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK runs it")
 
 
 def configure(node, settings):

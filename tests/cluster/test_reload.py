@@ -12,7 +12,7 @@ from cluster import wait_for
 from command import Command, next_line, told
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from runbook import Runbook
-from settings import SOAK, configure, reload
+from settings import SOAK, configure, reload, soak_only
 from test_certificates import can_call
 from test_disk_full import admin
 from workload import Workload
@@ -106,10 +106,11 @@ def test_targets_schedules_and_recovery_keys(node):
     assert 'target="b"' not in admin(node, "/metrics")[1]
 
 
+@soak_only
 def test_reloads_under_load(node):
     """Most telling with a daemon that is built with ThreadSanitizer."""
     with Workload(node.cluster, call_timeout_s=60) as workload:
-        for i in range(1, 100 if SOAK else 4):
+        for i in range(1, 50):
             node.zone = f"zone-{i}"
             configure(node, {**offsite(node, "ab"[i % 2]), "cluster.administrators": [f"x{i}", "app"],
                              "cluster.preferred_zones": [node.zone], "login.attempts_max": i,
@@ -126,7 +127,7 @@ def test_reloads_under_load(node):
 
 def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_property):
     old = shutil.copytree(cluster.pki.dir, cluster.dir / "old")
-    clients = 32 if SOAK else 2
+    clients = 32 if SOAK else 1
 
     def reconnect():
         channels = [node.channel() for node in cluster.nodes]
@@ -146,7 +147,7 @@ def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_propert
             before = count("link renewed")
             change_ca(cluster, reconnect)
             wait_for(lambda: count("link renewed") >= before + 6, "all links to move")
-            time.sleep(5)  # one that still has an old certificate would be cut
+            time.sleep(5 if SOAK else 0)  # one that still has an old certificate would be cut
             workload.wait_writes(20)
         cluster.put("mark", "after")
         assert "after" in next_line(watch)

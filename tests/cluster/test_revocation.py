@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Revocation lists and separate CAs, on every port, and what a node says that it has loaded."""
 
+import shutil
+import signal
 import socket
 import subprocess
 from contextlib import closing, suppress
 
+import audited
 import faults
 import messages
 import pytest
@@ -13,7 +16,7 @@ from command import told
 from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
 from runbook import Runbook
-from settings import SOAK, configure, reload
+from settings import configure, reload, soak_only
 from test_image import lagging  # noqa: F401
 
 
@@ -31,7 +34,7 @@ def is_served(tls):
     answer = b""
     with suppress(OSError):
         tls.sendall(b"GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
-        while b"ok\n" not in answer and b" 403 " not in answer and (piece := tls.recv(4096)):
+        while not answer.partition(b"\r\n\r\n")[2] and (piece := tls.recv(4096)):
             answer += piece
     return answer.startswith(b"HTTP/1.1 200")
 
@@ -102,7 +105,7 @@ def test_a_revoked_member_has_no_link_in_either_direction(cluster):
     cluster.put("k", "v", nodes=[other])
 
 
-@pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK runs it")
+@soak_only
 def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
     cluster, follower = lagging
     others = [node for node in cluster.nodes if node is not follower]
@@ -147,6 +150,41 @@ def test_lists_that_are_wrong_are_refused(node):
         assert "revocation list" in node.run_once("--check").stderr
     with pytest.raises(subprocess.CalledProcessError):
         foreign.make("revoke", pki.path("app.crt"))
+
+
+def test_files_that_were_refused_never_come_into_force(node):
+    cluster, pki = node.cluster, node.cluster.pki
+    settings = {**with_lists(node), "audit.enabled": True}
+    configure(node, settings)
+    cluster.start()
+    audited.wait_on(cluster)
+    older = pki.read("ca.crl")
+    revoke(node, "lost")
+    fingerprint = x509.load_pem_x509_crl(pki.read("ca.crl")).fingerprint(SHA256()).hex()
+    wait_for(lambda: fingerprint in str(audited.search(cluster)), "the list in the audit")
+    (node.dir / "crl").write_bytes(older)
+    assert "older than the one in force" in reload(node, settings, check=False)["error"]
+    cluster.strongroom("key", "rotate", "data")
+    wait_for(lambda: "going on with the old" in node.log().partition("stopped to start anew")[2], "a new start")
+    lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
+    assert connect(good, node.client_port) and not connect(lost, node.client_port)
+    pki.node("n2")
+    for source, to in (("ca.crl", node.dir / "crl"), ("n2.crt", pki.path("n1.crt")), ("n2.key", pki.path("n1.key"))):
+        shutil.copy(pki.path(source), to)
+    wait_for(lambda: "does not name this node" in node.log(), "another node's pair to be refused")
+
+
+def test_a_sealed_node_takes_a_list_that_revokes_its_own_certificate(node):
+    configure(node, {**with_lists(node), "admin.tls.crl": node.cluster.pki.path("ca.crl")})
+    node.cluster.start()
+    node.process.send_signal(signal.SIGUSR2)
+    wait_for(lambda: 'msg="sealed"' in node.log(), "the seal")
+    own, good = (node.cluster.tls_context(name, alpn=()) for name in ("n1", "app"))
+    wait_for(lambda: connect(own, node.admin_port), "its admin port")
+    node.cluster.pki.make("revoke", node.cluster.pki.path("n1.crt"))
+    wait_for(lambda: "took new files" in node.log(), "the list")
+    assert connect(good, node.admin_port) and not connect(own, node.admin_port)
+    assert node.stop() == 0
 
 
 def test_a_node_tells_what_it_has_loaded(node):

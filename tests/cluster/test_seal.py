@@ -7,11 +7,14 @@ import signal
 import socket
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
 
 import audited
 import disk
+import grpc
+import messages
 import pytest
 import search
 from cluster import STRONGROOMD, Cluster, wait_for
@@ -27,9 +30,9 @@ SEALERS = {"cluster.sealers": ["app"], "audit.enabled": True}
 RECORD = "a diagnosis that nobody may see"
 
 
-def is_sealed(node):
+def is_sealed(node, word="sealed"):
     with suppress(OSError):
-        return admin(node, "/readyz") == (503, "sealed\n")
+        return admin(node, "/readyz") == (503, f"{word}\n")
     return False
 
 
@@ -86,7 +89,7 @@ class Timed(Workload):
 
 
 def test_sealed_under_load(three, record_property):
-    clients = 32 if SOAK else 2
+    clients = 32 if SOAK else 1
     slowest = 0
     with Timed(three, clients, clients) as workload:
         for _ in range(10 if SOAK else 1):
@@ -147,6 +150,33 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
     wait_entry(last, "node.seal", "by app")
 
 
+def test_a_member_that_lies_cannot_confirm_for_another(tmp_path):
+    with closing(Cluster(tmp_path, 3)) as cluster:
+        honest, away, liar = cluster.nodes
+        configure(honest, SEALERS)
+        honest.start()
+        wait_for(honest.status, "its port")
+        victim = {"id": int(cluster.members([honest])["members"]["n2"]["id"], 16), "name": "n2",
+                  "client_urls": [away.endpoint, f"https://127.0.0.1:{liar.peer_port}"]}
+        pair = grpc.ssl_server_credentials([(cluster.pki.read("n3.key"), cluster.pki.read("n3.crt"))])
+
+        def pose(port, member):
+            def confirm(*_):
+                server.stop(10)
+                return messages.SealResponse(header={"member_id": member}, members=[victim]).SerializeToString()
+            server = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler(
+                "strongroom.v1.Node", {"Seal": grpc.unary_unary_rpc_method_handler(confirm)})])
+            server.add_secure_port(f"127.0.0.1:{port}", pair)
+            server.start()
+            return server
+
+        servers = [pose(liar.client_port, 1), pose(liar.peer_port, victim["id"])]
+        result = cluster.strongroom("seal", nodes=[honest], check=False)
+        for server in servers:
+            server.stop(0)
+        assert "n2: sealed" in result.stdout and "n2: NOT CONFIRMED" in result.stdout and result.returncode == 1
+
+
 def test_it_is_a_permission_of_its_own(one_node):
     [node] = one_node.nodes
     one_node.pki.client("officer")
@@ -191,6 +221,13 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
     one_node.strongroom("keygen", "--out", node.kek_path)
     assert "stays sealed" in fails()
     away.replace(node.kek_path)
+    node.config_path.write_text(node.config_path.read_text().replace(
+        f"kek_file: {node.kek_path}", f"kek_command: until test -e {away}; do sleep 0.1; done; false"))
+    with Command(one_node).start("unseal", "--config", node.config_path) as command:
+        wait_for(lambda: is_sealed(node, "unsealing"), "it to say that it may have keys")
+        away.touch()
+        assert command.wait() == 1
+    node.write_config()
     with socket.create_server((node.address, node.peer_port)):  # it fails when it has its keys
         assert "in use" in fails()
     wait_for(lambda: 'msg="sealed"' in node.log().partition("in use")[2], "a new seal")

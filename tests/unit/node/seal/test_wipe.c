@@ -28,6 +28,7 @@ static char *arguments[] = {(char[]){"test_wipe"}, (char[]){"again"}, NULL};
 static void *wipe(void *arg)
 {
     (void)arg;
+    sr_wipe_prepare();
     sr_wipe_and_exec(arguments, environ, 1);
 }
 
