@@ -58,7 +58,7 @@ CASES = {
     "LogUnread": (3, "log_lines_dropped_total", "0 1", "1", {}),
     "LogContradicted": (3, "log_contradictions_total", "0 1", "1", {}),
     "DiskDoesNotAnswer": (1, "log_disk_waits_seconds", "11", "2", {}),
-    "ErasureOpen": (1450, "erasures_pending", "1", "1 1 0", {}),
+    "ErasureOpen": (1500, "erasures_pending", "1", "1 1 0", {}),
     "ErasureBlocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
