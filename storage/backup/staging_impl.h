@@ -33,13 +33,13 @@ struct sr_staged {
     /* What is there. */
     struct sr_state state; /* index, term, compact revision: of the last archive that is whole */
     uint32_t next_sub;     /* with state.revision: the next version to take */
+    bool has_sealed;       /* changes had values of subjects */
+    bool original;         /* state.hash is that of the old cluster */
     uint64_t versions;
     uint64_t requests;
     uint64_t time_ms;
     struct sr_buf audit_record; /* empty: that of the full backup */
     uint64_t erased, keyless;   /* as in struct sr_staged_result */
-    bool has_sealed;            /* changes had values of subjects */
-    bool original;              /* state.hash is that of the old cluster */
     EVP_MD_CTX *sum;            /* over all versions, as they were put */
 
     /* The incremental backup that is being put. */
