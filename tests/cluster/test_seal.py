@@ -146,6 +146,7 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
     last.kill()  # before there is a majority
     last.start()
     unseal(dead)
+    hung.start()
     three.wait_ready()
     wait_entry(last, "node.seal", "by app")
 
