@@ -13,7 +13,7 @@ LIMITS_H = pathlib.Path(__file__).resolve().parents[2] / "proto" / "limits.h"
 def limits_of_requests():
     """The limits of the section "Client requests", by name."""
     text = LIMITS_H.read_text()
-    section = text[text.index("---- Client requests"):text.index("---- Leases")]
+    section = text[text.index("---- Client requests"):].split("/* ----")[0]
     defined = re.findall(r"^#define SR_(\w+) +(.+)$", section, re.M)
     of_c = {"__builtins__": {}, "INT64_C": int, "UINT64_C": int}
     return {name: eval(value, of_c) for name, value in defined}  # pylint: disable=eval-used

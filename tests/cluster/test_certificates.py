@@ -24,9 +24,6 @@ def dated(tmp_path):
     """Three nodes whose wall clocks can be set: pass(days). The certificates are theirs alone."""
     cluster = Cluster(tmp_path, 3)
     faults.give_clocks(cluster)
-    for node in cluster.nodes:
-        node.keys = {"data_age_ms": 0}  # or it starts anew with other keys when years pass
-        node.write_config()
 
     def go_to(days):
         for node in cluster.nodes:

@@ -210,12 +210,8 @@ def test_lost_majority(cluster):
 
 
 def test_no_runbook_without_a_test():
-    tests = ("cluster/test_runbooks.py", "cluster/test_certificates.py", "offsite/test_disaster.py")
-    tested = {name for test in tests for name in re.findall(
-        r'Runbook\(\w+, "([\w-]+)"', (ROOT / "tests" / test).read_text())}
-    tested.add("install")  # it needs machines; test_init.py compares it with what init prints
-    for test in (ROOT / "tests" / "containers").glob("test_*.py"):
-        tested.update(re.findall(r'blocks\("([\w-]+)"', test.read_text()))
+    tested = {name for test in (ROOT / "tests").glob("*/*.py") for name in re.findall(
+        r'(?:Runbook\([\w.]+, |blocks\()"([\w-]+)"', test.read_text())}
     for path in (ROOT / "docs" / "operations").glob("*.md"):
         if "```sh" in path.read_text():
             assert blocks(path.stem) and path.stem in tested, f"{path.name} is not tested"
