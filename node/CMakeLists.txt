@@ -17,6 +17,7 @@ add_executable(strongroomd clock_check.c attend.c crash.c main.c node.c prefligh
     services.c storage.c systemd.c trust.c)
 target_link_libraries(strongroomd PRIVATE
     sr_seal sr_backups sr_rotation sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)
+include(GNUInstallDirs)
 install(TARGETS strongroomd RUNTIME DESTINATION sbin)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/deploy/master-key DESTINATION ${CMAKE_INSTALL_DATADIR}/strongroom
     USE_SOURCE_PERMISSIONS)
