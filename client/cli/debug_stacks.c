@@ -30,6 +30,25 @@ struct stack {
     size_t count;
 };
 
+static bool has_open(pid_t pid, const struct stat *file)
+{
+    char path[32];
+    snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+    DIR *dir = opendir(path);
+    if (dir == NULL) {
+        return false;
+    }
+    bool has = false;
+    for (const struct dirent *entry; !has && (entry = readdir(dir)) != NULL;) {
+        struct stat found;
+        has = fstatat(dirfd(dir), entry->d_name, &found, 0) == 0 && found.st_dev == file->st_dev &&
+              found.st_ino == file->st_ino;
+    }
+    closedir(dir);
+    return has;
+}
+
+/* On an overlay, /proc/locks may name another device than stat does. */
 pid_t debug_find_node(const char *data_dir)
 {
     char text[PATH_MAX];
@@ -45,8 +64,9 @@ pid_t debug_find_node(const char *data_dir)
     pid_t pid = 0;
     while (pid == 0 && fgets(text, sizeof(text), locks) != NULL) {
         const char *mode = strstr(text, "WRITE");
-        if (mode != NULL && strstr(mode, file) != NULL) {
-            pid = (pid_t)strtol(mode + strlen("WRITE"), NULL, 10);
+        if (mode != NULL && strstr(mode, strrchr(file, ':')) != NULL) {
+            pid_t holder = (pid_t)strtol(mode + strlen("WRITE"), NULL, 10);
+            pid = strstr(mode, file) != NULL || has_open(holder, &lock) ? holder : 0;
         }
     }
     (void)fclose(locks);
