@@ -23,16 +23,6 @@ int sr_bytes_compare(struct sr_bytes a, struct sr_bytes b)
     return a.size < b.size ? -1 : a.size > b.size;
 }
 
-bool sr_bytes_equal(struct sr_bytes a, struct sr_bytes b)
-{
-    return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
-}
-
-struct sr_bytes sr_bytes_of(const char *text)
-{
-    return (struct sr_bytes){(const uint8_t *)text, strlen(text)};
-}
-
 static bool reserve_by(struct sr_buf *buf, size_t more, void *(*reallocate)(void *, size_t))
 {
     sr_check(buf->size <= buf->capacity);
@@ -72,21 +62,6 @@ bool sr_buf_try_append(struct sr_buf *buf, const void *data, size_t size)
     return true;
 }
 
-uint8_t *sr_buf_extend(struct sr_buf *buf, size_t size)
-{
-    sr_buf_reserve(buf, size > 0 ? size : 1); /* so that there is memory to point into */
-    uint8_t *start = buf->data + buf->size;
-    buf->size += size;
-    return start;
-}
-
-void sr_buf_append(struct sr_buf *buf, const void *data, size_t size)
-{
-    if (size > 0) {
-        memcpy(sr_buf_extend(buf, size), data, size);
-    }
-}
-
 void sr_buf_append_u8(struct sr_buf *buf, uint8_t value)
 {
     *sr_buf_extend(buf, 1) = value;
@@ -117,11 +92,6 @@ void sr_buf_consume(struct sr_buf *buf, size_t size)
     buf->size -= size;
 }
 
-void sr_buf_clear(struct sr_buf *buf)
-{
-    buf->size = 0;
-}
-
 void sr_buf_trim(struct sr_buf *buf)
 {
     static const size_t kept_max = 4096;
@@ -144,26 +114,10 @@ void sr_buf_wipe(struct sr_buf *buf)
     sr_buf_close(buf);
 }
 
-struct sr_reader sr_reader_of(const void *data, size_t size)
-{
-    return (struct sr_reader){.data = data, .size = size};
-}
-
 size_t sr_reader_left(const struct sr_reader *reader)
 {
     sr_check(reader->offset <= reader->size);
     return reader->size - reader->offset;
-}
-
-struct sr_bytes sr_read_bytes(struct sr_reader *reader, size_t size)
-{
-    if (reader->failed || size > sr_reader_left(reader)) {
-        reader->failed = true;
-        return (struct sr_bytes){NULL, 0};
-    }
-    struct sr_bytes bytes = {reader->data + reader->offset, size};
-    reader->offset += size;
-    return bytes;
 }
 
 void sr_read_copy(struct sr_reader *reader, void *out, size_t size)
@@ -198,19 +152,4 @@ uint64_t sr_read_u64(struct sr_reader *reader)
 {
     struct sr_bytes bytes = sr_read_bytes(reader, 8);
     return bytes.data == NULL ? 0 : sr_get_u64(bytes.data);
-}
-
-uint64_t sr_read_varint(struct sr_reader *reader)
-{
-    uint64_t value = 0;
-    for (unsigned shift = 0; shift < 64 && !reader->failed && reader->offset < reader->size;
-         shift += 7) {
-        uint8_t byte = reader->data[reader->offset++];
-        value |= (uint64_t)(byte & 0x7f) << shift;
-        if (byte < 0x80) {
-            return value;
-        }
-    }
-    reader->failed = true;
-    return 0;
 }

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 /* Bytes that somebody else owns. */
 struct sr_bytes {
@@ -18,9 +19,16 @@ struct sr_bytes {
 
 /* memcmp order, the shorter first when one is a prefix of the other: <0, 0, >0. */
 int sr_bytes_compare(struct sr_bytes a, struct sr_bytes b);
-bool sr_bytes_equal(struct sr_bytes a, struct sr_bytes b);
+static inline bool sr_bytes_equal(struct sr_bytes a, struct sr_bytes b)
+{
+    return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
+}
+
 /* The characters of @text, without its 0. */
-struct sr_bytes sr_bytes_of(const char *text);
+static inline struct sr_bytes sr_bytes_of(const char *text)
+{
+    return (struct sr_bytes){(const uint8_t *)text, strlen(text)};
+}
 
 /* A growing buffer; zero-initialised is empty and valid. Grows by doubling with sr_alloc. */
 struct sr_buf {
@@ -30,19 +38,39 @@ struct sr_buf {
 };
 
 void sr_buf_reserve(struct sr_buf *buf, size_t more);
-void sr_buf_append(struct sr_buf *buf, const void *data, size_t size);
 /* The same with sr_try_alloc. False: there is no memory, and nothing has changed. */
 bool sr_buf_try_reserve(struct sr_buf *buf, size_t more);
 bool sr_buf_try_append(struct sr_buf *buf, const void *data, size_t size);
 /* Grow by @size bytes and return where they start; their content is undefined. */
-uint8_t *sr_buf_extend(struct sr_buf *buf, size_t size);
+static inline uint8_t *sr_buf_extend(struct sr_buf *buf, size_t size)
+{
+    if (size >= buf->capacity - buf->size) {
+        sr_buf_reserve(buf, size > 0 ? size : 1); /* so that there is memory to point into */
+    }
+    uint8_t *start = buf->data + buf->size;
+    buf->size += size;
+    return start;
+}
+
+static inline void sr_buf_append(struct sr_buf *buf, const void *data, size_t size)
+{
+    if (size > 0) {
+        memcpy(sr_buf_extend(buf, size), data, size);
+    }
+}
+
 void sr_buf_append_u8(struct sr_buf *buf, uint8_t value);
 void sr_buf_append_u16(struct sr_buf *buf, uint16_t value);
 void sr_buf_append_u32(struct sr_buf *buf, uint32_t value);
 void sr_buf_append_u64(struct sr_buf *buf, uint64_t value);
 /* Drop the first @size bytes (at most what is there). */
 void sr_buf_consume(struct sr_buf *buf, size_t size);
-void sr_buf_clear(struct sr_buf *buf); /* keeps the memory */
+/* Keeps the memory. */
+static inline void sr_buf_clear(struct sr_buf *buf)
+{
+    buf->size = 0;
+}
+
 /* Wipe and free @buf if it is empty and not small. For what may live for days after its
  * largest message, such as a stream: budgets count only content. */
 void sr_buf_trim(struct sr_buf *buf);
@@ -59,14 +87,28 @@ struct sr_reader {
     bool failed;
 };
 
-struct sr_reader sr_reader_of(const void *data, size_t size);
+static inline struct sr_reader sr_reader_of(const void *data, size_t size)
+{
+    return (struct sr_reader){.data = data, .size = size};
+}
+
 size_t sr_reader_left(const struct sr_reader *reader);
 uint8_t sr_read_u8(struct sr_reader *reader);
 uint16_t sr_read_u16(struct sr_reader *reader);
 uint32_t sr_read_u32(struct sr_reader *reader);
 uint64_t sr_read_u64(struct sr_reader *reader);
 /* @size bytes in place, or {NULL, 0} past the end. */
-struct sr_bytes sr_read_bytes(struct sr_reader *reader, size_t size);
+static inline struct sr_bytes sr_read_bytes(struct sr_reader *reader, size_t size)
+{
+    if (reader->failed || size > reader->size - reader->offset) {
+        reader->failed = true;
+        return (struct sr_bytes){NULL, 0};
+    }
+    struct sr_bytes bytes = {reader->data + reader->offset, size};
+    reader->offset += size;
+    return bytes;
+}
+
 /* Copies @size bytes to @out, zeros past the end. */
 void sr_read_copy(struct sr_reader *reader, void *out, size_t size);
 
@@ -113,6 +155,19 @@ static inline uint8_t *sr_put_varint(uint8_t *out, uint64_t value)
     return out;
 }
 /* Read one. The reader fails if the number does not end in time. */
-uint64_t sr_read_varint(struct sr_reader *reader);
+static inline uint64_t sr_read_varint(struct sr_reader *reader)
+{
+    uint64_t value = 0;
+    for (unsigned shift = 0; shift < 64 && !reader->failed && reader->offset < reader->size;
+         shift += 7) {
+        uint8_t byte = reader->data[reader->offset++];
+        value |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80) {
+            return value;
+        }
+    }
+    reader->failed = true;
+    return 0;
+}
 
 #endif

@@ -43,7 +43,9 @@ static inline void sr_gauge_set(struct sr_gauge *gauge, int64_t value)
 
 static inline void sr_gauge_add(struct sr_gauge *gauge, int64_t more)
 {
-    atomic_fetch_add_explicit(&gauge->value, more, memory_order_relaxed);
+    if (more != 0) {
+        atomic_fetch_add_explicit(&gauge->value, more, memory_order_relaxed);
+    }
 }
 
 static inline int64_t sr_gauge_read(const struct sr_gauge *gauge)
