@@ -8,11 +8,10 @@
 #include "storage/audit/block.h"
 
 #include <inttypes.h>
-#include <openssl/evp.h>
-#include <pthread.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "storage/keys/provider.h"
 
 #define FRAME_BYTES 10
 
@@ -42,24 +41,14 @@ void sr_audit_span_read(struct sr_reader *reader, struct sr_audit_span *ret)
                       ret->head.number > INT64_MAX;
 }
 
-static EVP_MD *sha256; /* fetched once: looking it up costs more than hashing a block */
-
-static void fetch_sha256(void)
-{
-    sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
-}
-
 static void hash_block(const struct sr_audit_link *before, struct sr_bytes block,
                        uint8_t ret[SR_AUDIT_HASH_BYTES])
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    sr_check(pthread_once(&once, fetch_sha256) == 0);
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    sr_check(context != NULL && EVP_DigestInit_ex2(context, sha256, NULL) == 1 &&
-             EVP_DigestUpdate(context, before->hash, SR_AUDIT_HASH_BYTES) == 1 &&
-             EVP_DigestUpdate(context, block.data, block.size - SR_AUDIT_HASH_BYTES) == 1 &&
-             EVP_DigestFinal_ex(context, ret, NULL) == 1);
-    EVP_MD_CTX_free(context);
+    struct sr_digest *digest = sr_digest_new();
+    sr_check(sr_digest_begin(digest) && sr_digest_add(digest, before->hash, SR_AUDIT_HASH_BYTES) &&
+             sr_digest_add(digest, block.data, block.size - SR_AUDIT_HASH_BYTES) &&
+             sr_digest_end(digest, ret));
+    sr_digest_free(digest);
 }
 
 /* ---- Writing ---- */

@@ -5,8 +5,6 @@
  */
 #include "storage/keys/subject_cipher.h"
 
-#include <limits.h>
-#include <openssl/core_names.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -19,13 +17,10 @@
 enum { NONCE_AT = SR_SEAL_TAG_BYTES, EPOCH_AT = NONCE_AT + 12, SIZE_AT = EPOCH_AT + 4 };
 _Static_assert(SIZE_AT + 2 == SR_SUBJECT_OVERHEAD_BYTES, "layout");
 
-static EVP_MD *sha256;
-static pthread_once_t sha256_once = PTHREAD_ONCE_INIT;
-
-static void fetch_sha256(void)
+static void digest_of(struct sr_digest *digest, struct sr_bytes data, uint8_t ret[SR_DIGEST_BYTES])
 {
-    sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
-    sr_check(sha256 != NULL);
+    sr_check(sr_digest_begin(digest) && sr_digest_add(digest, data.data, data.size) &&
+             sr_digest_end(digest, ret));
 }
 
 void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpose,
@@ -33,25 +28,24 @@ void sr_subject_derive(const uint8_t key[SR_KEY_BYTES], enum sr_derivation purpo
 {
     enum { INFO_AT = 4 + SR_KEY_BYTES + 1 };
     uint8_t input[INFO_AT + SR_KEY_BYTES];
-    sr_check(info.size <= SR_KEY_BYTES && pthread_once(&sha256_once, fetch_sha256) == 0);
+    sr_check(info.size <= SR_KEY_BYTES);
     sr_put_u32(input, 1);
     memcpy(input + 4, key, SR_KEY_BYTES);
     input[INFO_AT - 1] = (uint8_t)purpose;
     memcpy(input + INFO_AT, info.data, info.size);
-    sr_check(EVP_Digest(input, INFO_AT + info.size, ret_key, NULL, sha256, NULL) == 1);
+    struct sr_digest *digest = sr_digest_new();
+    digest_of(digest, (struct sr_bytes){input, INFO_AT + info.size}, ret_key);
+    sr_digest_free(digest);
     sr_secret_wipe(input, sizeof(input));
 }
 
 struct sr_subject_cipher *sr_subject_cipher_new(struct sr_subjects *table)
 {
     struct sr_subject_cipher *cipher = sr_zalloc(sizeof(*cipher));
-    sr_check(pthread_once(&sha256_once, fetch_sha256) == 0);
     cipher->table = table;
     cipher->as_of = UINT32_MAX;
-    cipher->digest = EVP_MD_CTX_new();
-    cipher->gcm = EVP_CIPHER_CTX_new();
-    sr_check(cipher->digest != NULL && cipher->gcm != NULL);
-    sr_check(EVP_EncryptInit_ex2(cipher->gcm, EVP_aes_256_gcm(), NULL, NULL, NULL) == 1);
+    cipher->digest = sr_digest_new();
+    cipher->gcm = sr_gcm_new();
     sr_random_bytes(cipher->nonce, sizeof(cipher->nonce));
     sr_list_init(&cipher->all);
     pthread_rwlock_wrlock(&table->lock);
@@ -68,8 +62,8 @@ void sr_subject_cipher_free(struct sr_subject_cipher *cipher)
     pthread_rwlock_wrlock(&cipher->table->lock);
     sr_list_remove(&cipher->all);
     pthread_rwlock_unlock(&cipher->table->lock);
-    EVP_CIPHER_CTX_free(cipher->gcm);
-    EVP_MD_CTX_free(cipher->digest);
+    sr_gcm_free(cipher->gcm);
+    sr_digest_free(cipher->digest);
     sr_free(cipher);
 }
 
@@ -81,16 +75,14 @@ void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch)
 void sr_subject_cipher_forget(struct sr_subject_cipher *cipher)
 {
     static const uint8_t none[SR_KEY_BYTES];
-    sr_check(EVP_EncryptInit_ex2(cipher->gcm, NULL, none, NULL, NULL) == 1);
+    sr_gcm_set_key(cipher->gcm, none);
 }
 
 struct sr_subject sr_subject_named(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
 {
     struct sr_subject subject = {0};
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    sr_check(EVP_DigestInit_ex2(cipher->digest, sha256, NULL) == 1 &&
-             EVP_DigestUpdate(cipher->digest, prefix.data, prefix.size) == 1 &&
-             EVP_DigestFinal_ex(cipher->digest, digest, NULL) == 1);
+    uint8_t digest[SR_DIGEST_BYTES];
+    digest_of(cipher->digest, prefix, digest);
     memcpy(subject.id, digest, sizeof(subject.id));
     return subject;
 }
@@ -114,25 +106,12 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
     return subject;
 }
 
-/* Encrypt or decrypt, as @gcm was set up. False: the tag is wrong. */
-static bool run(EVP_CIPHER_CTX *gcm, struct sr_bytes name, struct sr_bytes in, uint8_t *out)
-{
-    uint8_t none;
-    int written = 0;
-    sr_check(name.size <= INT_MAX && in.size <= INT_MAX);
-    sr_check(EVP_CipherUpdate(gcm, NULL, &written, name.data, (int)name.size) == 1);
-    sr_check(in.size == 0 || EVP_CipherUpdate(gcm, out, &written, in.data, (int)in.size) == 1);
-    return EVP_CipherFinal_ex(gcm, &none, &written) == 1;
-}
-
 bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                      struct sr_bytes value, uint8_t *out)
 {
     struct sr_subject subject =
         sr_subject_named(cipher, (struct sr_bytes){name.data, subject_size});
     uint8_t *end = out + value.size;
-    OSSL_PARAM tag[] = {OSSL_PARAM_octet_string(OSSL_CIPHER_PARAM_AEAD_TAG, end, SR_SEAL_TAG_BYTES),
-                        OSSL_PARAM_END};
     uint8_t key[SR_KEY_BYTES];
     sr_put_u64(cipher->nonce + 4, sr_get_u64(cipher->nonce + 4) + 1);
 
@@ -140,10 +119,9 @@ bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, siz
     subject.epoch = sr_subjects_epoch_of(cipher->table, subject.id);
     enum sr_subject_state state = sr_subjects_look(cipher->table, &subject, key);
     sr_check(state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW);
-    sr_check(EVP_EncryptInit_ex2(cipher->gcm, NULL, key, cipher->nonce, NULL) == 1);
+    sr_gcm_set_key(cipher->gcm, key);
     sr_secret_wipe(key, sizeof(key));
-    sr_check(run(cipher->gcm, name, value, out) &&
-             EVP_CIPHER_CTX_get_params(cipher->gcm, tag) == 1);
+    sr_check(sr_gcm_seal(cipher->gcm, cipher->nonce, name, value, out));
     pthread_rwlock_unlock(&cipher->table->lock);
 
     memcpy(end + NONCE_AT, cipher->nonce, sizeof(cipher->nonce));
@@ -152,16 +130,13 @@ bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, siz
     return state == SR_SUBJECT_KNOWN;
 }
 
-static bool open_with(EVP_CIPHER_CTX *gcm, const uint8_t *key, struct sr_bytes name,
+static bool open_with(struct sr_gcm *gcm, const uint8_t *key, struct sr_bytes name,
                       struct sr_bytes sealed, uint8_t *out)
 {
     size_t size = sealed.size - SR_SUBJECT_OVERHEAD_BYTES;
-    uint8_t bytes[SR_SEAL_TAG_BYTES];
-    OSSL_PARAM tag[] = {OSSL_PARAM_octet_string(OSSL_CIPHER_PARAM_AEAD_TAG, bytes, sizeof(bytes)),
-                        OSSL_PARAM_END};
-    memcpy(bytes, sealed.data + size, sizeof(bytes));
-    sr_check(EVP_DecryptInit_ex2(gcm, NULL, key, sealed.data + size + NONCE_AT, tag) == 1);
-    return run(gcm, name, (struct sr_bytes){sealed.data, size}, out);
+    sr_gcm_set_key(gcm, key);
+    return sr_gcm_open(gcm, sealed.data + size + NONCE_AT, name,
+                       (struct sr_bytes){sealed.data, size + SR_SEAL_TAG_BYTES}, out);
 }
 
 int sr_subject_open(struct sr_subject_cipher *cipher, struct sr_bytes name, struct sr_bytes sealed,

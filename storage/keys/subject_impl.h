@@ -5,12 +5,12 @@
 #ifndef SR_STORAGE_KEYS_SUBJECT_IMPL_H
 #define SR_STORAGE_KEYS_SUBJECT_IMPL_H
 
-#include <openssl/evp.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
 #include "base/list.h"
 #include "proto/limits.h"
+#include "storage/keys/provider.h"
 #include "storage/keys/subject_cipher.h"
 
 struct sr_subject_row {
@@ -40,8 +40,8 @@ struct sr_subjects {
 struct sr_subject_cipher {
     struct sr_list all; /* in table->ciphers */
     struct sr_subjects *table;
-    EVP_MD_CTX *digest;
-    EVP_CIPHER_CTX *gcm; /* keeps the last key that it was given */
+    struct sr_digest *digest;
+    struct sr_gcm *gcm; /* keeps the last key that it was given */
     uint32_t as_of;
     uint8_t nonce[12]; /* counts from a random start */
 };

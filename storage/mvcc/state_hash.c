@@ -5,10 +5,8 @@
  */
 #include "storage/mvcc/state_hash.h"
 
-#include <openssl/evp.h>
-
 #include "base/alloc.h"
-#include "base/check.h"
+#include "storage/keys/provider.h"
 
 enum {
     EVENT_PUT = 1,
@@ -20,17 +18,14 @@ enum {
 };
 
 struct sr_statehash {
-    EVP_MD *sha256; /* fetched once: looking it up costs more than hashing */
-    EVP_MD_CTX *context;
+    struct sr_digest *digest;
     bool failed;
 };
 
 struct sr_statehash *sr_statehash_new(void)
 {
     struct sr_statehash *hash = sr_zalloc(sizeof(*hash));
-    hash->sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
-    hash->context = EVP_MD_CTX_new();
-    sr_check(hash->sha256 != NULL && hash->context != NULL);
+    hash->digest = sr_digest_new();
     return hash;
 }
 
@@ -39,14 +34,13 @@ void sr_statehash_free(struct sr_statehash *hash)
     if (hash == NULL) {
         return;
     }
-    EVP_MD_CTX_free(hash->context);
-    EVP_MD_free(hash->sha256);
+    sr_digest_free(hash->digest);
     sr_free(hash);
 }
 
 static void update(struct sr_statehash *hash, const void *data, size_t size)
 {
-    if (size > 0 && EVP_DigestUpdate(hash->context, data, size) != 1) {
+    if (!sr_digest_add(hash->digest, data, size)) {
         hash->failed = true;
     }
 }
@@ -57,7 +51,7 @@ void sr_statehash_begin(struct sr_statehash *hash, const uint8_t previous[SR_STA
     uint8_t start[SR_STATE_HASH_BYTES + 8];
     __builtin_memcpy(start, previous, SR_STATE_HASH_BYTES);
     sr_put_u64(start + SR_STATE_HASH_BYTES, (uint64_t)revision);
-    hash->failed = EVP_DigestInit_ex2(hash->context, hash->sha256, NULL) != 1;
+    hash->failed = !sr_digest_begin(hash->digest);
     update(hash, start, sizeof(start));
 }
 
@@ -109,12 +103,8 @@ void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease,
 int sr_statehash_end(struct sr_statehash *hash, uint8_t ret_hash[SR_STATE_HASH_BYTES],
                      struct sr_err *err)
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-    if (hash->failed || EVP_DigestFinal_ex(hash->context, digest, &size) != 1 ||
-        size != SR_STATE_HASH_BYTES) {
+    if (hash->failed || !sr_digest_end(hash->digest, ret_hash)) {
         return sr_err_set(err, SR_CRYPTO, "state hash: SHA-256 failed");
     }
-    __builtin_memcpy(ret_hash, digest, SR_STATE_HASH_BYTES);
     return SR_OK;
 }
