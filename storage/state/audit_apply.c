@@ -140,13 +140,18 @@ static void take_note(const Strongroom__V1__AuditNote *note, struct sr_bytes *fi
     fields[SR_AUDIT_KEYS] = (struct sr_bytes){note->keys.data, note->keys.len};
 }
 
-static void take_command(struct sr_audit_description *description,
-                         const Strongroom__Command *command, enum sr_api_error error,
-                         struct sr_bytes *fields)
+static void describe_command(struct sr_audit_description *description,
+                             const Strongroom__Command *command, enum sr_api_error error)
 {
-    const ProtobufCMessage *operation = description->operation.size > 0
-                                            ? NULL
-                                            : sr_audit_describe_choice(description, &command->base);
+    if (description->operation.size > 0) {
+        return;
+    }
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) { /* as below, but sooner */
+        sr_buf_append(&description->operation, "put", strlen("put"));
+        (void)sr_audit_keys_of(&description->keys, &command->put->base);
+        return;
+    }
+    const ProtobufCMessage *operation = sr_audit_describe_choice(description, &command->base);
     bool has_path = command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
                     (error == SR_API_NONE || description->keys.size > 0);
     if (operation != NULL) {
@@ -155,6 +160,13 @@ static void take_command(struct sr_audit_description *description,
     if (operation != NULL && !has_path && description->detail.size == 0) {
         sr_audit_describe(description, operation);
     }
+}
+
+static void take_command(struct sr_audit_description *description,
+                         const Strongroom__Command *command, enum sr_api_error error,
+                         struct sr_bytes *fields)
+{
+    describe_command(description, command, error);
     if (error != SR_API_NONE && description->keys.size > FAILED_KEYS_BYTES_MAX) {
         struct sr_reader keys = sr_reader_of(description->keys.data, description->keys.size);
         description->keys.size = sr_audit_keys_take(&keys, FAILED_KEYS_BYTES_MAX).size;
