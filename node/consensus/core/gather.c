@@ -8,7 +8,7 @@
 /* Fewer clients than this gain less by an entry together than they lose by waiting. */
 #define GROUP_MIN 8
 /* A larger entry would not be cheaper to speak of. */
-#define ENOUGH       128
+#define ENOUGH       256
 #define ENOUGH_BYTES ((size_t)256 * 1024)
 /* Clients that have not come back after so long have nothing more to write. */
 #define GONE_NS UINT64_C(20000000)

@@ -62,7 +62,7 @@ static void a_large_entry_does_not_wait(void **state)
     (void)state;
     struct sr_gather many = after_a_group_of(1000);
     struct sr_gather heavy = many;
-    sr_gather_came(&many, 128, 128, 0);
+    sr_gather_came(&many, 256, 256, 0);
     sr_gather_came(&heavy, 1, 1 << 20, 0);
     assert_int_equal(sr_gather_missing(&many, 0) + sr_gather_missing(&heavy, 0), 0);
 }
