@@ -12,6 +12,7 @@
 #include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/lease_table.h"
 #include "storage/mvcc/lmdb_format.h"
+#include "storage/mvcc/memtable_arena.h"
 #include "storage/mvcc/record.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -124,7 +125,8 @@ static int fill(struct flush *flush, struct sr_err *err)
         }
     }
     if (status == SR_OK) {
-        status = sr_index_buffer_flush(store, flush->txn, &flush->index_buffer, err);
+        status =
+            sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err);
     }
     if (status != SR_OK) {
         return status;
@@ -333,6 +335,7 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     }
     status = status == SR_OK ? sr_subject_file_tidy(store, &local) : status;
     sr_store_refresh(store);
+    sr_huge_trim();
     if (status == SR_OK) {
         return SR_OK;
     }

@@ -75,7 +75,6 @@ int sr_index_buffer_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     store->index_buffer.filling = sr_memtable_new(store->hash_key);
     store->index_buffer.rebuilt = store->durable.revision;
     status = gather_events(store, &reader, err);
-    sr_memtable_order(store->index_buffer.filling);
     mdb_cursor_close(reader.cursor);
     sr_event_reader_close(&reader);
     return status;
@@ -163,35 +162,43 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
 
 /* How many entries to write in one slice, so that it changes about SLICE_LEAVES leaf pages. Each
  * entry is assumed to change a page of its own until there are more entries than pages. A slice is
- * never more than a quarter of the buffer's bound. */
-static size_t slice_entries(const struct sr_store *store, const struct sr_memtable *flushing)
+ * never more than a quarter of the buffer's bound. Beside a memtable, twice its entries keep pace:
+ * a few puts do not wait for all that many left behind. */
+static size_t slice_entries(const struct sr_store *store, const struct sr_memtable *flushing,
+                            const struct sr_memtable *beside)
 {
     size_t leaves = store->idx_leaves;
     size_t entries = entries_of(flushing);
     size_t slice = SLICE_LEAVES * (entries > leaves && leaves > 0 ? entries / leaves : 1);
     size_t most = store->options.index_buffer_entries_max / 4 + 1;
 
+    if (beside != NULL && entries_of(beside) > 0 && 2 * entries_of(beside) < most) {
+        most = 2 * entries_of(beside);
+    }
     return slice < most ? slice : most;
 }
 
 /* LMDB splits a page in the middle, so new names in ascending order would leave every page half
  * empty. Three of five go first, and the others then fill those pages to five sixths. */
 static int put_slice(struct sr_store *store, MDB_cursor *cursor, struct sr_index_buffer *after,
-                     struct sr_err *err)
+                     size_t most, struct sr_err *err)
 {
     const struct sr_memtable_entry *first = after->next;
-    size_t most = slice_entries(store, after->flushing);
     struct sr_buf scratch = {0};
     size_t count = 0;
     int status = SR_OK;
 
     for (size_t round = 0; round < 2; round++) {
+        struct sr_memtable_cursor later;
+        sr_memtable_seek(&later, after->flushing, sr_memtable_key(first), true);
         after->next = first;
         for (count = 0; status == SR_OK && count < most && after->next != NULL; count++) {
+            const struct sr_memtable_entry *entry = after->next;
+            after->next = entry->older != NULL ? entry->older : sr_memtable_next(&later, INT64_MAX);
+            sr_memtable_prefetch(after->next);
             if (count % 5 % 2 == round) {
-                status = put_header(store, cursor, &scratch, after->next, err);
+                status = put_header(store, cursor, &scratch, entry, err);
             }
-            after->next = sr_memtable_next(after->next);
         }
     }
     after->flushed += count;
@@ -199,8 +206,8 @@ static int put_slice(struct sr_store *store, MDB_cursor *cursor, struct sr_index
     return status;
 }
 
-int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_buffer *after,
-                          struct sr_err *err)
+int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *beside,
+                          struct sr_index_buffer *after, struct sr_err *err)
 {
     sr_check(after != &store->index_buffer); /* a copy: the transaction may fail */
     MDB_cursor *cursor;
@@ -213,7 +220,7 @@ int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_
     if (status != 0) {
         return sr_lmdb_failed(status, "write index", err);
     }
-    status = put_slice(store, cursor, after, err);
+    status = put_slice(store, cursor, after, slice_entries(store, after->flushing, beside), err);
     if (after->next == NULL) {
         after->indexed = after->flushing->state.revision;
     }
@@ -244,7 +251,9 @@ struct sr_memtable *sr_index_buffer_turn(struct sr_store *store,
     }
     index_buffer->flushing = index_buffer->filling;
     index_buffer->flushing->state = store->durable;
-    index_buffer->next = sr_memtable_seek(index_buffer->flushing, (struct sr_bytes){0}, false);
+    struct sr_memtable_cursor all;
+    sr_memtable_seek(&all, index_buffer->flushing, (struct sr_bytes){0}, false);
+    index_buffer->next = sr_memtable_next(&all, INT64_MAX);
     index_buffer->flushed = 0;
     index_buffer->filling = sr_memtable_new(store->hash_key);
     index_buffer->filling_value_bytes = 0;

@@ -43,10 +43,11 @@ bool sr_index_buffer_is_full(const struct sr_store *store);
 /* Whether one slice with each memtable is too little, as in a large index. Then slices are written
  * between them, so that `flushing` is gone before `filling` is full. */
 bool sr_index_buffer_is_behind(const struct sr_store *store);
-/* Write a slice of `flushing` to the index. @after is a copy of store->index_buffer that is
- * advanced; the store's own follows when the transaction is committed (sr_index_buffer_turn). */
-int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, struct sr_index_buffer *after,
-                          struct sr_err *err);
+/* Write a slice of `flushing` to the index. @beside is the memtable that @txn writes, or NULL.
+ * @after is a copy of store->index_buffer that is advanced; the store's own follows when the
+ * transaction is committed (sr_index_buffer_turn). */
+int sr_index_buffer_flush(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *beside,
+                          struct sr_index_buffer *after, struct sr_err *err);
 /* How many entries are not yet in the index. */
 size_t sr_index_buffer_count(const struct sr_index_buffer *index_buffer);
 /* Collect the headers of @memtable, whose records have been committed. */

@@ -3,10 +3,10 @@
  * A memtable: the newest versions, in memory. The apply thread fills it. Then it is frozen and
  * written to LMDB in one transaction.
  *
- * A skiplist holds the versions, ordered by key and, within a key, newest first. A hash table of
- * the keys answers lookups of single keys. There is one writer. Readers need no locks, because a
- * linked entry never changes and is never removed: they see it completely or not at all. The memory
- * is kept out of core dumps, and is wiped when the last reference is released.
+ * A hash table finds a key, and a tree has the keys in order. Each key has its versions in a list,
+ * newest first. There is one writer. An entry never changes and is never removed, so readers see it
+ * completely or not at all. Only the tree has a lock. The memory is kept out of core dumps, and is
+ * wiped when the last reference is released.
  */
 #ifndef SR_STORAGE_MVCC_MEMTABLE_H
 #define SR_STORAGE_MVCC_MEMTABLE_H
@@ -40,6 +40,7 @@ struct sr_state {
 struct sr_remembered;   /* storage/mvcc/request_ids.h */
 struct sr_lease_change; /* storage/mvcc/lease_table.h */
 struct sr_memtable_index;
+struct sr_memtable_slot;
 
 struct sr_memtable {
     atomic_uint references;
@@ -74,15 +75,28 @@ struct sr_memtable {
 
 /* One version. Once readers can reach it, only log_next changes, and only once. */
 struct sr_memtable_entry {
+    struct sr_version version;
+    const uint8_t *key;
+    uint32_t key_size;
+    uint32_t jump_length;                  /* how many versions older that one is */
+    const struct sr_memtable_entry *older; /* of its key; NULL: none */
+    const struct sr_memtable_entry *jump;  /* to a still older one, for searches; NULL: none */
+    /* An entry that was added as a header ends here. */
     const uint8_t *value;
     _Atomic(struct sr_memtable_entry *) log_next; /* see sr_memtable_log_next */
     struct sr_memtable_entry *lease_next; /* an older one of the same lease: memtable_leases.h */
     int64_t lease_before; /* that this version took its key from; 0: none; flush thread only */
-    struct sr_version version;
-    /* Last, since searches read these, and then the links behind them. */
-    const uint8_t *key;
-    uint32_t key_size;
-    int height; /* in the skiplist */
+};
+
+#define SR_MEMTABLE_CURSOR_KEYS 32
+
+/* A place in the order of keys. It may miss keys that are added after the seek. Zeros are a cursor
+ * at its end. */
+struct sr_memtable_cursor {
+    const struct sr_memtable *memtable;
+    size_t at;
+    size_t count; /* 0: at the end */
+    const struct sr_memtable_slot *keys[SR_MEMTABLE_CURSOR_KEYS];
 };
 
 /* @hash_key seeds the hash of the keys, so that nobody can choose keys that collide. */
@@ -91,18 +105,16 @@ void sr_memtable_ref(struct sr_memtable *memtable);
 void sr_memtable_unref(struct sr_memtable *memtable); /* any thread; NULL is fine */
 
 /* Add a version. Only one thread may write, and versions come in ascending order of (mod_revision,
- * sub). Seeks find it only after sr_memtable_order. */
+ * sub). */
 void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct sr_bytes value,
                      const struct sr_version *version);
-/* The writer: give all that was added its place in the order of keys. */
-void sr_memtable_order(struct sr_memtable *memtable);
 /* The version that was added last took its key from @lease. */
 void sr_memtable_detach(struct sr_memtable *memtable, int64_t lease);
-/* As sr_memtable_add, but without the value. Do not call sr_memtable_value for this entry. */
+/* As sr_memtable_add, but without the value. A table of such headers has no log. */
 void sr_memtable_add_header(struct sr_memtable *memtable, struct sr_bytes key,
                             const struct sr_version *version);
-/* Add all entries of @from without their values, in one pass. @from must be frozen and newer than
- * everything in @memtable. Afterwards sr_memtable_log no longer works for @memtable. */
+/* The same for all entries of @from, which has the same hash key. It must be frozen, and newer than
+ * everything in @memtable. */
 void sr_memtable_add_headers(struct sr_memtable *memtable, const struct sr_memtable *from);
 
 /* The newest entry of @key at or below @revision, tombstones included; NULL if none. */
@@ -116,12 +128,13 @@ const struct sr_memtable_entry *sr_memtables_get(struct sr_memtable *const *tabl
  * most. Together they wait for memory about as long as one does. */
 void sr_memtables_expect(struct sr_memtable *const *tables, size_t count,
                          const struct sr_bytes *keys, size_t key_count);
-/* The first entry, in table order, whose key is at or after @key. With @above, the key must be
- * greater. */
-const struct sr_memtable_entry *sr_memtable_seek(const struct sr_memtable *memtable,
-                                                 struct sr_bytes key, bool above);
-/* The next entry in table order: an older version of the same key, or the next key. */
-const struct sr_memtable_entry *sr_memtable_next(const struct sr_memtable_entry *entry);
+/* Put @cursor before the first key at or after @key. With @above, the key must be greater. */
+void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtable *memtable,
+                      struct sr_bytes key, bool above);
+/* Go to the next key that has an entry at or below @revision, and return the newest of those.
+ * NULL: there is none. */
+const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *cursor,
+                                                 int64_t revision);
 /* The first entry at or after (@revision, @sub), in that order. NULL: there is none yet. It is
  * found quickly if it is one of the last. */
 const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtable,
@@ -132,6 +145,15 @@ static inline const struct sr_memtable_entry *
 sr_memtable_log_next(const struct sr_memtable_entry *entry)
 {
     return atomic_load_explicit(&entry->log_next, memory_order_acquire);
+}
+
+/* Begin to load the header in @entry into the processor's cache. NULL is fine. */
+static inline void sr_memtable_prefetch(const struct sr_memtable_entry *entry)
+{
+    if (entry != NULL) {
+        __builtin_prefetch(entry);
+        __builtin_prefetch(&entry->jump);
+    }
 }
 
 static inline struct sr_bytes sr_memtable_key(const struct sr_memtable_entry *entry)

@@ -1,65 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How a memtable finds its entries: by key in a hash table (memtable.c), in order in a skiplist
+ * How a memtable finds its entries: by key in a hash table (memtable.c), in order in a tree
  * (memtable_order.c), and by revision in a log (memtable_log.c).
  */
 #ifndef SR_STORAGE_MVCC_MEMTABLE_IMPL_H
 #define SR_STORAGE_MVCC_MEMTABLE_IMPL_H
 
+#include <pthread.h>
+
 #include "storage/keys/siphash.h"
 #include "storage/mvcc/memtable.h"
 #include "storage/mvcc/memtable_arena.h"
 
-#define HEIGHT_MAX 12 /* a quarter of each level is also in the next: enough for 4^12 entries */
-
-#define STAGED_MAX 16 /* nodes whose places in the skiplist are searched side by side */
-
-struct node {
-    struct sr_memtable_entry entry;
-    _Atomic(struct node *) next[]; /* while it is staged, next[0] is its key's version before */
+/* A distinct key. All its versions point to these bytes. */
+struct sr_memtable_slot {
+    struct sr_memtable_slot *next; /* in its bucket */
+    _Atomic(const struct sr_memtable_entry *) newest;
+    uint32_t hash;
+    uint32_t size;
+    uint8_t bytes[];
 };
 
-/* Begin to load what a search reads of @node. NULL is fine. */
-static inline void sr_node_prefetch(const struct node *node)
+static inline struct sr_bytes sr_memtable_slot_key(const struct sr_memtable_slot *slot)
 {
-    if (node != NULL) {
-        __builtin_prefetch(&node->entry.key);
-        __builtin_prefetch(&node->next[4]); /* or its name, which follows the links */
-    }
+    return (struct sr_bytes){slot->bytes, slot->size};
 }
 
-/* A place in the skiplist: for each level, the link to change when a node is inserted there. */
-struct place {
-    _Atomic(struct node *) *links[HEIGHT_MAX];
-};
-
 struct sr_memtable_index {
-    struct sr_plain_arena arena;  /* what searches touch: nodes with their names, slots */
-    struct sr_plain_arena values; /* separate, so that the nodes are close together */
+    struct sr_plain_arena arena;  /* entries and slots */
+    struct sr_plain_arena values; /* separate, so that the others are close together */
     struct sr_plain_arena audit;
+    struct sr_plain_arena nodes; /* of the tree */
     uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
-    uint64_t random;
     _Atomic uint64_t *buckets;
-    struct node *staged[STAGED_MAX]; /* not in the skiplist yet */
-    size_t staged_count;
     struct sr_memtable_entry *log_last;
     size_t log_size;
     _Atomic(const struct mark *) newest_mark; /* the oldest one is at the first entry */
-    atomic_int height;
-    _Atomic(struct node *) head[HEIGHT_MAX];
+    pthread_mutex_t tree_mutex;               /* held for one way from the root to a leaf */
+    struct sr_memtable_node *root;            /* NULL: the table is empty */
 };
+
+/* The newest version of @slot at or below @revision; NULL if none. Any thread. */
+const struct sr_memtable_entry *sr_memtable_slot_at(const struct sr_memtable_slot *slot,
+                                                    int64_t revision);
 
 /* ---- memtable_order.c ---- */
 
-/* The first node at or after (@key, @revision). Any thread. */
-struct node *sr_skiplist_seek(struct sr_memtable_index *index, struct sr_bytes key,
-                              int64_t revision);
-/* The place before all nodes. */
-void sr_skiplist_begin(struct sr_memtable_index *index, struct place *ret);
-/* Insert @node, which belongs at or after @finger. The nearer, the faster. @finger moves behind
- * it. */
-void sr_skiplist_insert_after(struct sr_memtable_index *index, struct node *node,
-                              struct place *finger);
+/* Add @slot to the tree. It is complete, and its key is new. */
+void sr_memtable_order(struct sr_memtable_index *index, const struct sr_memtable_slot *slot);
 
 /* ---- memtable_log.c ---- */
 

@@ -1,186 +1,215 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The skiplist of a memtable (Pugh, 1990). Almost every step of a search waits for memory. So new
- * nodes are staged, and their searches take turns: while one waits, the others go on.
+ * The keys of a memtable in order: a B+ tree that only grows. A search should not wait for the
+ * memory of each key that it compares. So a node has eight bytes of each of its keys: the first
+ * ones that may differ there (Graefe, Modern B-Tree Techniques, 3.4 and 3.5).
  */
+#include <string.h>
+
+#include "base/check.h"
 #include "storage/mvcc/memtable_impl.h"
 
-/* The search for the place of a staged node. */
-struct search {
-    struct place place; /* above `level` */
-    _Atomic(struct node *) *links;
-    struct node *next; /* to compare with */
-    int level;         /* -1: done */
+#define FANOUT     SR_MEMTABLE_CURSOR_KEYS
+#define LINE_BYTES 64
+
+struct sr_memtable_node {
+    uint32_t count;
+    uint32_t shared; /* bytes that low and high have in common, and so has all between them */
+    bool is_leaf;
+    const struct sr_memtable_slot *low;  /* all keys that belong here are at or above it, ... */
+    const struct sr_memtable_slot *high; /* ... and below this one; NULL: there is no bound */
+    const struct sr_memtable_node *next; /* on its level */
+    uint64_t heads[FANOUT];              /* of the keys, behind the shared bytes */
+    const struct sr_memtable_slot *keys[FANOUT]; /* above the leaves: each child's low */
+    struct sr_memtable_node *children[];         /* a leaf has none */
 };
 
-/* Whether @node comes before (@key, @revision): by key, then newest first. NULL is the end. */
-static bool is_before(const struct node *node, struct sr_bytes key, int64_t revision)
-{
-    int order = node == NULL ? 1 : sr_bytes_compare(sr_memtable_key(&node->entry), key);
+static const struct sr_memtable_slot lowest; /* the empty key */
 
-    return order < 0 || (order == 0 && node->entry.version.mod_revision > revision);
-}
-
-/* The same for two nodes, whose names are padded with zeros to whole words. */
-static inline bool is_before_node(const struct node *node, const struct node *other)
+/* Eight bytes of @key from @at on, padded with zeros. Of two keys that agree before @at, the one
+ * with the smaller head is smaller. */
+static uint64_t head_of(struct sr_bytes key, size_t at)
 {
-    if (node == NULL) {
-        return false;
+    uint64_t head = 0;
+
+    if (at + 8 <= key.size) {
+        return sr_get_u64(key.data + at);
     }
-    const struct sr_memtable_entry *a = &node->entry;
-    const struct sr_memtable_entry *b = &other->entry;
-    uint32_t shorter = a->key_size < b->key_size ? a->key_size : b->key_size;
-    for (uint32_t at = 0; at < shorter; at += 8) {
-        if (sr_get_u64(a->key + at) != sr_get_u64(b->key + at)) {
-            return sr_get_u64(a->key + at) < sr_get_u64(b->key + at);
-        }
+    for (size_t i = at; i < key.size; i++) {
+        head |= (uint64_t)key.data[i] << (56 - 8 * (i - at));
     }
-    return a->key_size != b->key_size ? a->key_size < b->key_size
-                                      : a->version.mod_revision > b->version.mod_revision;
+    return head;
 }
 
-static struct node *follow(_Atomic(struct node *) *link)
+/* How many keys of @node are below @key. With @or_equal, @key itself counts too. */
+static size_t rank_of(const struct sr_memtable_node *node, struct sr_bytes key, bool or_equal)
 {
-    return atomic_load_explicit(link, memory_order_acquire);
-}
+    uint64_t head = head_of(key, node->shared);
+    size_t low = 0;
+    size_t high = 0;
 
-struct node *sr_skiplist_seek(struct sr_memtable_index *index, struct sr_bytes key,
-                              int64_t revision)
-{
-    _Atomic(struct node *) *links = index->head;
-    struct node *beyond = NULL; /* known to be at or after the place */
-
-    for (int level = atomic_load(&index->height) - 1; level >= 0;) {
-        struct node *next = follow(&links[level]);
-        if (next != beyond && is_before(next, key, revision)) {
-            links = next->next;
+    for (size_t i = 0; i < node->count; i++) {
+        low += node->heads[i] < head;
+        high += node->heads[i] <= head;
+    }
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        int order = sr_bytes_compare(sr_memtable_slot_key(node->keys[middle]), key);
+        if (order < 0 || (order == 0 && or_equal)) {
+            low = middle + 1;
         } else {
-            beyond = next;
-            level--;
+            high = middle;
         }
     }
-    return beyond;
+    return low;
 }
 
-void sr_skiplist_begin(struct sr_memtable_index *index, struct place *ret)
+/* The child of @node where @key belongs. All of it is asked of the memory at once. */
+static struct sr_memtable_node *child_for(const struct sr_memtable_node *node, struct sr_bytes key)
 {
-    for (int level = 0; level < HEIGHT_MAX; level++) {
-        ret->links[level] = &index->head[level];
+    struct sr_memtable_node *child = node->children[rank_of(node, key, true) - 1];
+
+    for (size_t at = 0; at < sizeof(*child); at += LINE_BYTES) {
+        __builtin_prefetch((const uint8_t *)child + at);
+    }
+    return child;
+}
+
+/* ---- The writer ---- */
+
+static struct sr_memtable_node *node_new(struct sr_memtable_index *index, bool is_leaf)
+{
+    size_t children = is_leaf ? 0 : FANOUT * sizeof(struct sr_memtable_node *);
+    struct sr_memtable_node *node = sr_plain_alloc(&index->nodes, sizeof(*node) + children);
+
+    node->is_leaf = is_leaf;
+    node->low = &lowest;
+    return node;
+}
+
+/* Add @slot to @node, which has room. @child is NULL for a leaf. */
+static void insert(struct sr_memtable_node *node, const struct sr_memtable_slot *slot,
+                   struct sr_memtable_node *child)
+{
+    size_t at = rank_of(node, sr_memtable_slot_key(slot), false);
+    size_t behind = node->count++ - at;
+
+    sr_check(node->count <= FANOUT && node->is_leaf == (child == NULL));
+    memmove(&node->heads[at + 1], &node->heads[at], behind * sizeof(uint64_t));
+    memmove(&node->keys[at + 1], &node->keys[at], behind * sizeof(void *));
+    node->heads[at] = head_of(sr_memtable_slot_key(slot), node->shared);
+    node->keys[at] = slot;
+    if (child != NULL) {
+        memmove(&node->children[at + 1], &node->children[at], behind * sizeof(void *));
+        node->children[at] = child;
     }
 }
 
-/* Move @place forward on @level until @node belongs there. Returns the last node passed, if any. */
-static struct node *advance(struct place *place, int level, const struct node *node)
+/* The bounds of @node have come closer. If they share more bytes now, the heads move on. */
+static void narrow(struct sr_memtable_node *node)
 {
-    struct node *passed = NULL;
+    const struct sr_memtable_slot *low = node->low;
+    const struct sr_memtable_slot *high = node->high;
+    uint32_t before = node->shared;
 
-    while (is_before_node(follow(place->links[level]), node)) {
-        passed = follow(place->links[level]);
-        place->links[level] = &passed->next[level];
+    while (high != NULL && node->shared < low->size && node->shared < high->size &&
+           low->bytes[node->shared] == high->bytes[node->shared]) {
+        node->shared++;
     }
-    return passed;
-}
-
-/* Insert @node at @place, which moves behind it. */
-static void link_node(struct sr_memtable_index *index, struct node *node, struct place *place)
-{
-    for (int level = 0; level < node->entry.height; level++) {
-        atomic_store_explicit(&node->next[level], follow(place->links[level]),
-                              memory_order_release);
-        atomic_store_explicit(place->links[level], node, memory_order_release);
-        place->links[level] = &node->next[level];
-    }
-    if (node->entry.height > atomic_load(&index->height)) {
-        atomic_store(&index->height, node->entry.height);
+    for (size_t i = 0; node->shared > before && i < node->count; i++) {
+        node->heads[i] = head_of(sr_memtable_slot_key(node->keys[i]), node->shared);
     }
 }
 
-void sr_skiplist_insert_after(struct sr_memtable_index *index, struct node *node,
-                              struct place *finger)
+/* Move the upper half of @left, which is full, to a new child of @parent. */
+static void split(struct sr_memtable_index *index, struct sr_memtable_node *parent,
+                  struct sr_memtable_node *left)
 {
-    struct node *last = NULL;
-    int level = 0;
+    enum { HALF = FANOUT / 2 };
+    struct sr_memtable_node *right = node_new(index, left->is_leaf);
 
-    while (level + 1 < HEIGHT_MAX && is_before_node(follow(finger->links[level + 1]), node)) {
-        level++;
+    memcpy(right->heads, &left->heads[HALF], HALF * sizeof(uint64_t));
+    memcpy(right->keys, &left->keys[HALF], HALF * sizeof(void *));
+    if (!left->is_leaf) {
+        memcpy(right->children, &left->children[HALF], HALF * sizeof(void *));
     }
-    for (; level >= 0; level--) {
-        if (last != NULL) {
-            finger->links[level] = &last->next[level];
+    right->count = left->count = HALF;
+    right->shared = left->shared;
+    right->high = left->high;
+    right->low = left->high = right->keys[0];
+    right->next = left->next;
+    left->next = right;
+    narrow(left);
+    narrow(right);
+    insert(parent, right->low, right);
+}
+
+/* Full nodes are split on the way down, so that each parent has room. */
+void sr_memtable_order(struct sr_memtable_index *index, const struct sr_memtable_slot *slot)
+{
+    pthread_mutex_lock(&index->tree_mutex);
+    struct sr_memtable_node *node = index->root != NULL ? index->root : node_new(index, true);
+    if (node->count == FANOUT) {
+        struct sr_memtable_node *root = node_new(index, false);
+        insert(root, &lowest, node);
+        node = root;
+    }
+    index->root = node;
+    while (!node->is_leaf) {
+        struct sr_memtable_node *child = child_for(node, sr_memtable_slot_key(slot));
+        if (child->count == FANOUT) {
+            split(index, node, child);
+        } else {
+            node = child;
         }
-        struct node *passed = advance(finger, level, node);
-        last = passed != NULL ? passed : last;
     }
-    link_node(index, node, finger);
+    insert(node, slot, NULL);
+    pthread_mutex_unlock(&index->tree_mutex);
 }
 
-/* Compare once, and ask for the memory of the next step. Nobody can predict the comparison, so no
- * branch depends on it. */
-static void step(struct search *search, const struct node *node)
-{
-    bool passes = is_before_node(search->next, node);
-    _Atomic(struct node *) *ways[2] = {search->links,
-                                       search->next == NULL ? NULL : search->next->next};
+/* ---- Readers ---- */
 
-    search->place.links[search->level] = &search->links[search->level];
-    search->links = ways[passes];
-    search->level -= !passes;
-    search->next = search->level < 0 ? NULL : follow(&search->links[search->level]);
-    sr_node_prefetch(search->next);
-}
-
-static void search_all(struct sr_memtable_index *index, struct search searches[STAGED_MAX])
-{
-    for (size_t i = 0; i < index->staged_count; i++) {
-        searches[i].links = index->head;
-        searches[i].level = atomic_load(&index->height) - 1;
-        searches[i].next = follow(&index->head[searches[i].level]);
-        sr_skiplist_begin(index, &searches[i].place);
-    }
-    for (size_t open = index->staged_count; open > 0;) {
-        for (size_t i = 0; i < index->staged_count; i++) {
-            if (searches[i].next != NULL) { /* its name may be with an older version */
-                __builtin_prefetch(searches[i].next->entry.key);
-            }
-        }
-        for (size_t i = 0; i < index->staged_count; i++) {
-            if (searches[i].level >= 0) {
-                step(&searches[i], index->staged[i]);
-                open -= searches[i].level < 0;
-            }
-        }
-    }
-}
-
-void sr_memtable_order(struct sr_memtable *memtable)
+void sr_memtable_seek(struct sr_memtable_cursor *cursor, const struct sr_memtable *memtable,
+                      struct sr_bytes key, bool above)
 {
     struct sr_memtable_index *index = memtable->index;
-    struct search searches[STAGED_MAX];
 
-    search_all(index, searches);
-    for (size_t i = 0; i < index->staged_count; i++) {
-        struct node *node = index->staged[i];
-        /* Those before it may have gone to the same place. */
-        for (int level = 0; level < node->entry.height; level++) {
-            (void)advance(&searches[i].place, level, node);
-        }
-        link_node(index, node, &searches[i].place);
+    cursor->memtable = memtable;
+    cursor->at = cursor->count = 0;
+    pthread_mutex_lock(&index->tree_mutex);
+    const struct sr_memtable_node *node = index->root;
+    while (node != NULL && !node->is_leaf) {
+        node = child_for(node, key);
     }
-    index->staged_count = 0;
+    size_t at = node == NULL ? 0 : rank_of(node, key, above);
+    if (node != NULL && at == node->count) {
+        node = node->next;
+        at = 0;
+    }
+    for (; node != NULL && at < node->count; at++) {
+        cursor->keys[cursor->count++] = node->keys[at];
+    }
+    pthread_mutex_unlock(&index->tree_mutex);
 }
 
-const struct sr_memtable_entry *sr_memtable_seek(const struct sr_memtable *memtable,
-                                                 struct sr_bytes key, bool above)
+const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *cursor,
+                                                 int64_t revision)
 {
-    const struct node *node = sr_skiplist_seek(memtable->index, key, above ? INT64_MIN : INT64_MAX);
+    const struct sr_memtable_entry *entry = NULL;
 
-    return node == NULL ? NULL : &node->entry;
-}
-
-const struct sr_memtable_entry *sr_memtable_next(const struct sr_memtable_entry *entry)
-{
-    const struct node *node = (const struct node *)(const void *)entry;
-    const struct node *next = atomic_load_explicit(&node->next[0], memory_order_acquire);
-
-    return next == NULL ? NULL : &next->entry;
+    while (entry == NULL && cursor->count > 0) {
+        if (cursor->at == cursor->count) {
+            sr_memtable_seek(cursor, cursor->memtable,
+                             sr_memtable_slot_key(cursor->keys[cursor->count - 1]), true);
+            continue;
+        }
+        if (cursor->at + 1 < cursor->count) {
+            sr_memtable_prefetch(atomic_load(&cursor->keys[cursor->at + 1]->newest));
+        }
+        if (cursor->at + 4 < cursor->count) {
+            __builtin_prefetch(cursor->keys[cursor->at + 4]);
+        }
+        entry = sr_memtable_slot_at(cursor->keys[cursor->at++], revision);
+    }
+    return entry;
 }

@@ -9,12 +9,9 @@
 #include "base/secret.h"
 #include "storage/mvcc/scan_lmdb.h"
 
-/* How many versions of a key are tried one by one before the memtable is searched. */
-#define WALK_MAX 8
-
 /* A memtable as a source. */
 struct table {
-    const struct sr_memtable *memtable;
+    struct sr_memtable_cursor cursor;
     const struct sr_memtable_entry *entry; /* NULL: at its end */
 };
 
@@ -53,45 +50,6 @@ bool sr_interval_contains(const struct sr_interval *interval, struct sr_bytes ke
     return sr_bytes_compare(key, interval->begin) >= 0 && before_end(interval, key);
 }
 
-/* Move table->entry to the next entry that is the newest of its key at or below @revision. */
-static void table_settle(struct table *table, int64_t revision)
-{
-    const struct sr_memtable_entry *entry = table->entry;
-    int steps = 0;
-
-    while (entry != NULL && entry->version.mod_revision > revision) {
-        const struct sr_memtable_entry *next = sr_memtable_next(entry);
-        if (++steps < WALK_MAX || next == NULL || next->key != entry->key) {
-            if (next == NULL || next->key != entry->key) {
-                steps = 0;
-            }
-            entry = next;
-            continue;
-        }
-        next = sr_memtable_get(table->memtable, sr_memtable_key(entry), revision);
-        entry =
-            next != NULL ? next : sr_memtable_seek(table->memtable, sr_memtable_key(entry), true);
-        steps = 0;
-    }
-    table->entry = entry;
-}
-
-static void table_next(struct table *table, int64_t revision)
-{
-    const struct sr_memtable_entry *entry = table->entry;
-    const struct sr_memtable_entry *next = sr_memtable_next(entry);
-
-    for (int steps = 0; next != NULL && next->key == entry->key; steps++) {
-        if (steps == WALK_MAX) {
-            next = sr_memtable_seek(table->memtable, sr_memtable_key(entry), true);
-            break;
-        }
-        next = sr_memtable_next(next);
-    }
-    table->entry = next;
-    table_settle(table, revision);
-}
-
 int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64_t revision,
                  const struct sr_bytes *after, struct sr_scan **ret, struct sr_err *err)
 {
@@ -106,21 +64,16 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
         begin = *after;
         above = true;
     }
-    if (view == view->store->writer) {
-        sr_memtable_order(view->store->active);
-    }
     scan = sr_zalloc(sizeof(*scan));
     scan->view = view;
     scan->interval = interval;
     scan->revision = revision < view->visible ? revision : view->visible;
     for (int i = 0; i < SR_TABLES; i++) {
         struct table *table = &scan->tables[i];
-        table->memtable = view->tables[i];
-        if (table->memtable == NULL) {
-            continue;
+        if (view->tables[i] != NULL) {
+            sr_memtable_seek(&table->cursor, view->tables[i], begin, above);
+            table->entry = sr_memtable_next(&table->cursor, scan->revision);
         }
-        table->entry = sr_memtable_seek(table->memtable, begin, above);
-        table_settle(table, scan->revision);
     }
     status = sr_lmdb_scan_open(&scan->lmdb, view, begin, above, scan->revision);
     if (status != SR_OK) {
@@ -139,7 +92,7 @@ static int pass(struct sr_scan *scan)
     for (int i = 0; i < SR_TABLES; i++) {
         struct table *table = &scan->tables[i];
         if (table->entry != NULL && sr_bytes_equal(sr_memtable_key(table->entry), scan->key)) {
-            table_next(table, scan->revision);
+            table->entry = sr_memtable_next(&table->cursor, scan->revision);
         }
     }
     if (lmdb->valid && sr_bytes_equal((struct sr_bytes){lmdb->name, lmdb->name_size}, scan->key)) {

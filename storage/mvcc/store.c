@@ -25,7 +25,6 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
 {
     sr_check(index >= store->published.applied_index); /* set by this thread alone */
     sr_view_end(store->writer);
-    sr_memtable_order(store->active);
     store->apply.applied_index = index;
     pthread_mutex_lock(&store->mutex);
     store->published = store->apply;
@@ -100,7 +99,6 @@ bool sr_store_freeze(struct sr_store *store, bool force)
     if (sr_view_is_open(store->writer) || atomic_load(&store->failed)) {
         return false;
     }
-    sr_memtable_order(active);
     active->state = store->apply;
     sr_parts_ref(store->parts, active->parts);
     store->frozen_index = store->apply.applied_index;

@@ -146,7 +146,7 @@ void leases_told(struct member *member, const struct sr_read *read, bool good)
         world->leases.renewed++;
     }
     if (good && !exists && holder->began_ns != 0 && holder->began_ns < holder->asked_ns) {
-        world_violate(world, "member %zu does not know lease %lld, which lives", member->at + 1,
+        world_violate(world, "P2: member %zu does not know lease %lld, which lives", member->at + 1,
                       (long long)holder->id);
     }
 }

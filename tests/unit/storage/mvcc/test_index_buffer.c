@@ -129,6 +129,22 @@ static void is_bounded(void **state)
     assert_true(fixture.store->index_buffer.indexed > 1600 - 2 * (MAX + 16));
 }
 
+static void a_few_puts_write_a_few_headers(void **state)
+{
+    const struct sr_index_buffer *buffer = &fixture.store->index_buffer;
+    uint64_t seed = 7;
+
+    (void)state;
+    while (buffer->flushing == NULL) {
+        put_many(16, &seed);
+        fixture_flush(&fixture);
+    }
+    put_many(2, &seed);
+    fixture_flush(&fixture);
+    assert_int_equal(buffer->flushed, 4);
+    check_all();
+}
+
 /* Reopen after a few flushes, with the index at every stage. */
 static void survives_restarts(void **state)
 {
@@ -214,6 +230,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(gathers_over_several_flushes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(is_bounded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_few_puts_write_a_few_headers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(survives_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(catches_up_at_open, set_up, tear_down),
         cmocka_unit_test_setup_teardown(compaction_waits_for_the_index, set_up, tear_down),

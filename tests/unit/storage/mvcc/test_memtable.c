@@ -8,6 +8,7 @@
 
 #include "storage/keys/siphash.h"
 #include "storage/mvcc/memtable.h"
+#include "storage/mvcc/memtable_arena.h"
 
 static const uint8_t hash_key[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
 
@@ -25,14 +26,35 @@ static void add(struct sr_memtable *memtable, const char *key, int64_t revision,
     sr_memtable_add(memtable, sr_bytes_of(key), sr_bytes_of(value), &version);
 }
 
-/* The values from @entry to the end, with blanks between. */
-static const char *list(const struct sr_memtable_entry *entry, bool by_log)
+/* Names and revisions of all versions, from @key on. */
+static const char *from(const struct sr_memtable *memtable, const char *key, bool above)
 {
     static char text[4096];
+    const struct sr_memtable_entry *entry;
+    struct sr_memtable_cursor cursor;
     size_t size = 0;
 
     text[0] = 0;
-    for (; entry != NULL; entry = by_log ? sr_memtable_log_next(entry) : sr_memtable_next(entry)) {
+    sr_memtable_seek(&cursor, memtable, sr_bytes_of(key), above);
+    while ((entry = sr_memtable_next(&cursor, INT64_MAX)) != NULL) {
+        for (; entry != NULL; entry = entry->older) {
+            size +=
+                (size_t)snprintf(text + size, sizeof(text) - size, "%.*s%d ", (int)entry->key_size,
+                                 (const char *)entry->key, (int)entry->version.mod_revision);
+        }
+    }
+    return text;
+}
+
+/* The values of the log, with blanks between. */
+static const char *logged(const struct sr_memtable *memtable)
+{
+    static char text[4096];
+    const struct sr_memtable_entry *entry = sr_memtable_log(memtable, 0, 0);
+    size_t size = 0;
+
+    text[0] = 0;
+    for (; entry != NULL; entry = sr_memtable_log_next(entry)) {
         struct sr_bytes value = sr_memtable_value(entry);
         size += (size_t)snprintf(text + size, sizeof(text) - size, "%.*s ", (int)value.size,
                                  (const char *)value.data);
@@ -72,22 +94,18 @@ static void orders_by_key_and_newest_first(void **state)
     struct sr_memtable *memtable = sr_memtable_new(hash_key);
 
     (void)state;
-    assert_null(sr_memtable_seek(memtable, sr_bytes_of(""), false));
+    assert_string_equal(from(memtable, "", false), "");
     assert_null(sr_memtable_log(memtable, 0, 0));
     add(memtable, "b", 2, 0, "b2");
     add(memtable, "a", 3, 0, "a3");
     add(memtable, "ab", 3, 1, "ab3");
     add(memtable, "b", 4, 0, "b4");
     add(memtable, "a", 5, 0, "a5");
-    sr_memtable_order(memtable);
-    assert_string_equal(list(sr_memtable_seek(memtable, sr_bytes_of(""), false), false),
-                        "a5 a3 ab3 b4 b2 ");
-    assert_string_equal(list(sr_memtable_seek(memtable, sr_bytes_of("a"), true), false),
-                        "ab3 b4 b2 ");
-    assert_string_equal(list(sr_memtable_seek(memtable, sr_bytes_of("aa"), false), false),
-                        "ab3 b4 b2 ");
-    assert_null(sr_memtable_seek(memtable, sr_bytes_of("b"), true));
-    assert_string_equal(list(sr_memtable_log(memtable, 0, 0), true), "b2 a3 ab3 b4 a5 ");
+    assert_string_equal(from(memtable, "", false), "a5 a3 ab3 b4 b2 ");
+    assert_string_equal(from(memtable, "a", true), "ab3 b4 b2 ");
+    assert_string_equal(from(memtable, "aa", false), "ab3 b4 b2 ");
+    assert_string_equal(from(memtable, "b", true), "");
+    assert_string_equal(logged(memtable), "b2 a3 ab3 b4 a5 ");
     assert_int_equal(atomic_load(&memtable->entries), 5);
     sr_memtable_unref(memtable);
 }
@@ -99,11 +117,11 @@ static void finds_the_version_of_a_revision(void **state)
 
     (void)state;
     add(memtable, "other", 1, 0, "x");
-    /* Enough versions that walking gives way to searching. */
+    /* Enough versions that jumps of several lengths are taken. */
     for (int64_t revision = 10; revision <= 1000; revision += 10) {
         (void)snprintf(text, sizeof(text), "%d", (int)revision);
         add(memtable, "hot", revision, 0, text);
-        for (int64_t older = 10; older <= revision; older += 10) { /* in order yet, or not */
+        for (int64_t older = 10; older <= revision; older += 10) {
             assert_int_equal(atoi(get(memtable, "hot", older)), older);
         }
     }
@@ -118,24 +136,105 @@ static void finds_the_version_of_a_revision(void **state)
     sr_memtable_unref(memtable);
 }
 
-/* Names are compared in words, with their padding. */
-static void zeros_at_the_end_of_a_name_count(void **state)
+#define NAMES      20000
+#define NAME_BYTES 48
+
+struct name {
+    uint8_t bytes[NAME_BYTES];
+    size_t size;
+};
+
+static struct sr_bytes bytes_of(const struct name *name)
 {
-    static const uint8_t name[19] = {'a'};
-    struct sr_memtable *memtable = sr_memtable_new(hash_key);
+    return (struct sr_bytes){name->bytes, name->size};
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return sr_bytes_compare(bytes_of(a), bytes_of(b));
+}
+
+/* Mostly zeros: names share long beginnings, and many are the beginning of others. */
+static struct name random_name(unsigned *seed)
+{
+    struct name name = {.size = (size_t)rand_r(seed) % (NAME_BYTES + 1)};
+
+    for (int i = 0; i < 3; i++) {
+        name.bytes[rand_r(seed) % NAME_BYTES] = (uint8_t[]){0, 1, 0xff}[rand_r(seed) % 3];
+    }
+    return name;
+}
+
+/* Fill @names with distinct ones, in order. Returns how many. */
+static size_t sorted_names(struct name names[NAMES], unsigned *seed)
+{
+    size_t count = 1;
+
+    for (size_t i = 0; i < NAMES; i++) {
+        names[i] = random_name(seed);
+    }
+    qsort(names, NAMES, sizeof(*names), compare_names);
+    for (size_t i = 1; i < NAMES; i++) {
+        if (compare_names(&names[count - 1], &names[i]) != 0) {
+            names[count++] = names[i];
+        }
+    }
+    return count;
+}
+
+/* A seek for @key, and a few steps, must give what a search of @names does. */
+static void check_seek(const struct sr_memtable *memtable, const struct name *names, size_t count,
+                       const struct name *key, bool above)
+{
+    struct sr_memtable_cursor cursor;
+    size_t at = 0;
+
+    for (size_t step = 1 << 15; step > 0; step /= 2) {
+        at += at + step <= count && compare_names(&names[at + step - 1], key) < above ? step : 0;
+    }
+    sr_memtable_seek(&cursor, memtable, bytes_of(key), above);
+    for (size_t end = at + 40; at < end; at++) {
+        const struct sr_memtable_entry *entry = sr_memtable_next(&cursor, INT64_MAX);
+        assert_int_equal(entry != NULL, at < count);
+        assert_true(entry == NULL || sr_bytes_equal(sr_memtable_key(entry), bytes_of(&names[at])));
+    }
+}
+
+static void names_that_differ_late_and_little_are_in_order(void **state)
+{
+    static struct name names[NAMES];
+    unsigned seed = 1;
+    size_t count = sorted_names(names, &seed);
+    const size_t strides[] = {1, count - 1, 7919}; /* up, down, all over */
 
     (void)state;
-    for (size_t i = 1; i <= sizeof(name); i++) {
-        struct sr_version version = {.mod_revision = (int64_t)i};
-        sr_memtable_add_header(memtable, (struct sr_bytes){name, 1 + i * 7 % sizeof(name)},
-                               &version);
+    assert_true(count > 5000 && count % 7919 != 0);
+    for (size_t way = 0; way < 3; way++) {
+        struct sr_memtable *memtable = sr_memtable_new(hash_key);
+        for (size_t i = 0; i < count; i++) {
+            struct sr_version version = {.mod_revision = (int64_t)i + 1};
+            sr_memtable_add_header(memtable, bytes_of(&names[i * strides[way] % count]), &version);
+        }
+        for (size_t i = 0; i < count; i++) {
+            struct name other = random_name(&seed);
+            check_seek(memtable, names, count, i % 4 < 2 ? &names[i] : &other, i % 2 == 0);
+        }
+        sr_memtable_unref(memtable);
     }
-    sr_memtable_order(memtable);
-    const struct sr_memtable_entry *entry = sr_memtable_seek(memtable, sr_bytes_of(""), false);
-    for (size_t size = 1; size <= sizeof(name); size++, entry = sr_memtable_next(entry)) {
-        assert_int_equal(entry->key_size, size);
-    }
-    sr_memtable_unref(memtable);
+}
+
+static void memory_that_is_used_again_is_zeros(void **state)
+{
+    const size_t size = (size_t)2 << 20;
+    uint8_t *first = sr_huge_map(size);
+
+    (void)state;
+    memset(first, 'x', size / 2);
+    sr_huge_release(first, size, size / 2);
+    uint8_t *second = sr_huge_map(size);
+    assert_ptr_equal(first, second);
+    assert_true(second[0] == 0 && memcmp(second, second + 1, size - 1) == 0);
+    sr_huge_release(second, size, 0);
 }
 
 static void takes_empty_and_large_values(void **state)
@@ -168,7 +267,7 @@ struct race {
 };
 
 #define RACE_REVISIONS 30000
-#define RACE_KEYS      97
+#define RACE_KEYS      4999
 
 /* At every revision that is published, the newest version of each key is known by arithmetic. */
 static void *read_beside(void *arg)
@@ -179,14 +278,15 @@ static void *read_beside(void *arg)
     for (int64_t done = 0; done < RACE_REVISIONS;) {
         done = atomic_load(&race->published);
         size_t seen = 0;
-        const struct sr_memtable_entry *entry =
-            sr_memtable_seek(race->memtable, sr_bytes_of(""), false);
         const struct sr_memtable_entry *before = NULL;
-        for (; entry != NULL; before = entry, entry = sr_memtable_next(entry)) {
-            seen += entry->version.mod_revision <= done;
-            if (before != NULL &&
-                (sr_bytes_compare(sr_memtable_key(before), sr_memtable_key(entry)) > 0)) {
-                problems++;
+        const struct sr_memtable_entry *entry;
+        struct sr_memtable_cursor cursor;
+        sr_memtable_seek(&cursor, race->memtable, sr_bytes_of(""), false);
+        for (; (entry = sr_memtable_next(&cursor, done)) != NULL; before = entry) {
+            problems += before != NULL &&
+                        sr_bytes_compare(sr_memtable_key(before), sr_memtable_key(entry)) >= 0;
+            for (const struct sr_memtable_entry *at = entry; at != NULL; at = at->older) {
+                seen++;
             }
         }
         problems += seen != (size_t)done;
@@ -216,7 +316,6 @@ static void readers_need_no_lock(void **state)
         (void)snprintf(key, sizeof(key), "k%d", (int)(revision % RACE_KEYS));
         add(race.memtable, key, revision, 0, "value");
         if (revision % 25 == 0) {
-            sr_memtable_order(race.memtable);
             atomic_store(&race.published, revision);
         }
     }
@@ -225,20 +324,6 @@ static void readers_need_no_lock(void **state)
         assert_null(problems);
     }
     sr_memtable_unref(race.memtable);
-}
-
-/* Names and revisions from @entry to the end. */
-static const char *names(const struct sr_memtable_entry *entry)
-{
-    static char text[4096];
-    size_t size = 0;
-
-    text[0] = 0;
-    for (; entry != NULL; entry = sr_memtable_next(entry)) {
-        size += (size_t)snprintf(text + size, sizeof(text) - size, "%.*s%d ", (int)entry->key_size,
-                                 (const char *)entry->key, (int)entry->version.mod_revision);
-    }
-    return text;
 }
 
 static void headers_are_merged_in(void **state)
@@ -256,13 +341,10 @@ static void headers_are_merged_in(void **state)
     add(second, "m", 5, 0, "value");
     add(second, "m", 6, 0, "value");
     add(second, "z", 6, 1, "value");
-    sr_memtable_order(first);
-    sr_memtable_order(second);
     sr_memtable_add_headers(all, first);
-    assert_string_equal(names(sr_memtable_seek(all, sr_bytes_of(""), false)), "b2 m3 m1 ");
+    assert_string_equal(from(all, "", false), "b2 m3 m1 ");
     sr_memtable_add_headers(all, second);
-    assert_string_equal(names(sr_memtable_seek(all, sr_bytes_of(""), false)),
-                        "a4 b2 m6 m5 m3 m1 z6 ");
+    assert_string_equal(from(all, "", false), "a4 b2 m6 m5 m3 m1 z6 ");
     assert_int_equal(atomic_load(&all->entries), 7);
     for (int64_t revision = 1; revision <= 7; revision++) {
         static const int64_t newest[] = {0, 1, 1, 3, 3, 5, 6, 6};
@@ -272,7 +354,7 @@ static void headers_are_merged_in(void **state)
     sr_memtable_unref(first);
     sr_memtable_unref(second);
     /* The names are copies. */
-    assert_string_equal(names(sr_memtable_seek(all, sr_bytes_of("m"), true)), "z6 ");
+    assert_string_equal(from(all, "m", true), "z6 ");
     sr_memtable_unref(all);
 }
 
@@ -294,21 +376,18 @@ static void many_headers_are_merged_in(void **state)
             (void)snprintf(key, sizeof(key), "%d", rand_r(&seed) % 5000);
             add(part, key, ++revision, 0, "value");
         }
-        sr_memtable_order(part);
         sr_memtable_add_headers(all, part);
         sr_memtable_unref(part);
     }
-    for (entry = sr_memtable_seek(all, sr_bytes_of(""), false); entry != NULL;
-         entry = sr_memtable_next(entry)) {
-        if (last != NULL) {
-            int order = sr_bytes_compare(sr_memtable_key(last), sr_memtable_key(entry));
-            assert_true(order < 0 ||
-                        (order == 0 && last->version.mod_revision > entry->version.mod_revision));
+    struct sr_memtable_cursor cursor;
+    sr_memtable_seek(&cursor, all, sr_bytes_of(""), false);
+    while ((entry = sr_memtable_next(&cursor, INT64_MAX)) != NULL) {
+        assert_true(last == NULL ||
+                    sr_bytes_compare(sr_memtable_key(last), sr_memtable_key(entry)) < 0);
+        for (last = entry; entry != NULL; entry = entry->older, count++) {
+            assert_ptr_equal(
+                sr_memtable_get(all, sr_memtable_key(entry), entry->version.mod_revision), entry);
         }
-        assert_ptr_equal(sr_memtable_get(all, sr_memtable_key(entry), entry->version.mod_revision),
-                         entry);
-        last = entry;
-        count++;
     }
     assert_int_equal(count, revision);
     sr_memtable_unref(all);
@@ -320,7 +399,8 @@ int main(void)
         cmocka_unit_test(hashes_as_siphash_does),
         cmocka_unit_test(orders_by_key_and_newest_first),
         cmocka_unit_test(finds_the_version_of_a_revision),
-        cmocka_unit_test(zeros_at_the_end_of_a_name_count),
+        cmocka_unit_test(names_that_differ_late_and_little_are_in_order),
+        cmocka_unit_test(memory_that_is_used_again_is_zeros),
         cmocka_unit_test(takes_empty_and_large_values),
         cmocka_unit_test(readers_need_no_lock),
         cmocka_unit_test(headers_are_merged_in),
