@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "proto/put_command.h"
 
 /* A command that says nothing to this version says nothing to any other one: a field that this
  * version does not know has been refused before. */
@@ -67,6 +68,10 @@ const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_b
 
 int sr_command_check(struct sr_bytes packed, struct sr_err *err)
 {
+    struct sr_put_command put;
+    if (sr_put_command_unpack(packed, &put)) {
+        return SR_OK;
+    }
     struct sr_err local = {0};
     struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
@@ -93,26 +98,4 @@ enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_
     sr_check(status == SR_LIMIT); /* we do not make what is malformed */
     out->size = before;
     return SR_API_REQUEST_TOO_LARGE;
-}
-
-/* The first field @number of @message, if it has a length. */
-static struct sr_bytes field_of(struct sr_bytes message, uint64_t number)
-{
-    enum { FIXED64 = 1, BYTES = 2 };
-    struct sr_reader reader = {.data = message.data, .size = message.size};
-    while (!reader.failed) {
-        uint64_t tag = sr_read_varint(&reader);
-        uint64_t size = tag % 8 == FIXED64 ? 8 : sr_read_varint(&reader);
-        struct sr_bytes content = tag % 8 == 0 ? message : sr_read_bytes(&reader, size);
-        if (tag == number * 8 + BYTES) {
-            return content;
-        }
-    }
-    return (struct sr_bytes){0};
-}
-
-struct sr_bytes sr_command_guess_key(struct sr_bytes packed)
-{
-    enum { PUT_KEY = 1 };
-    return field_of(field_of(packed, STRONGROOM__COMMAND__OPERATION_PUT), PUT_KEY);
 }

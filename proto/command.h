@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs commands for the log, and unpacks them again. A command is unpacked by the same function
+ * Packs commands for the log, and unpacks them again. A command is unpacked in the same way
  * when it is made, when it comes from another member, and when it is applied. So nothing gets into
- * the log that cannot be applied. Any thread.
+ * the log that cannot be applied. Puts have a shortcut (put_command.h). Any thread.
  */
 #ifndef SR_PROTO_COMMAND_H
 #define SR_PROTO_COMMAND_H
@@ -29,9 +29,5 @@ int sr_command_check(struct sr_bytes packed, struct sr_err *err);
 /* Append the packed @command to @out, if it may go into the log. SR_API_REQUEST_TOO_LARGE: it is
  * larger than SR_REQUEST_BYTES_MAX, or takes too much memory to unpack. Then @out is as before. */
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out);
-
-/* The key, if @packed looks like a put; otherwise nothing. Any bytes are safe. It is a quick guess,
- * good for a prefetch alone. */
-struct sr_bytes sr_command_guess_key(struct sr_bytes packed);
 
 #endif

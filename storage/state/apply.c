@@ -24,6 +24,7 @@
 #include "proto/command.h"
 #include "proto/level.h"
 #include "proto/limits.h"
+#include "proto/put_command.h"
 #include "storage/mvcc/request_ids.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/cluster_record.h"
@@ -76,19 +77,10 @@ static void keep_outcome(struct sr_applying *applying, const struct sr_outcome *
     applying->body_bytes += outcome->body.size;
 }
 
-static int apply_command(struct sr_store *store, struct sr_bytes packed, uint64_t term,
+static int apply_command(struct sr_store *store, const Strongroom__Command *command, uint64_t term,
                          const struct sr_outcome_sink *sink, struct sr_err *err)
 {
     struct sr_applying *applying = store->applying;
-    sr_arena_reset(&applying->arena);
-    const Strongroom__Command *command = sr_command_unpack(&applying->arena, packed, err);
-    if (command == NULL && err->status == SR_INVALID) {
-        sr_count(&store->metrics.passed_over, 1);
-        return SR_OK;
-    }
-    if (command == NULL) {
-        return err->status;
-    }
     const struct sr_part *cluster = store->parts[SR_PART_CLUSTER];
     if (cluster != NULL && cluster->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_TRUST) {
         sr_requests_tick(store, command->wall_ms);
@@ -122,33 +114,53 @@ static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
     return SR_OK;
 }
 
-/* Tell the store the keys of @packed, and of the next commands of @batch. */
-static void look_ahead(struct sr_store *store, struct sr_bytes packed, struct sr_batch_reader batch)
+static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t term,
+                        const struct sr_outcome_sink *sink, struct sr_err *err)
 {
+    sr_arena_reset(&store->applying->arena);
+    const Strongroom__Command *command = sr_command_unpack(&store->applying->arena, packed, err);
+    if (command == NULL && err->status == SR_INVALID) {
+        sr_count(&store->metrics.passed_over, 1);
+        return SR_OK;
+    }
+    return command == NULL ? err->status : apply_command(store, command, term, sink, err);
+}
+
+/* Apply the puts that come next in @batch, and one other command if that ends them. The store
+ * hears the keys of the puts first. */
+static int apply_some(struct sr_store *store, struct sr_batch_reader *batch,
+                      const struct sr_outcome_sink *sink, struct sr_err *err)
+{
+    struct sr_put_command puts[SR_EXPECTED_MAX];
     struct sr_bytes keys[SR_EXPECTED_MAX];
-    size_t seen = 0;
+    struct sr_bytes packed;
+    bool is_put = true;
     size_t count = 0;
-    do {
-        keys[count] = sr_command_guess_key(packed);
-        count += keys[count].size > 0;
-    } while (++seen < SR_EXPECTED_MAX && sr_batch_next(&batch, &packed));
+    int status = SR_OK;
+    while (is_put && count < SR_EXPECTED_MAX && sr_batch_next(batch, &packed)) {
+        is_put = sr_put_command_unpack(packed, &puts[count]);
+        if (is_put) {
+            keys[count] = sr_bytes_from(puts[count].put.key);
+            count++;
+        }
+    }
     sr_writer_expect(store, keys, count);
+    for (size_t i = 0; status == SR_OK && i < count; i++) {
+        status = apply_command(store, &puts[i].command, batch->term, sink, err);
+    }
+    return status != SR_OK || is_put ? status : apply_packed(store, packed, batch->term, sink, err);
 }
 
 static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
                        const struct sr_outcome_sink *sink, struct sr_err *err)
 {
     struct sr_batch_reader batch;
-    struct sr_bytes packed;
     int status = sr_batch_open(&batch, data, size, err);
     if (status == SR_OK) {
         status = enter_term(store, batch.term, err);
     }
-    for (size_t i = 0; status == SR_OK && sr_batch_next(&batch, &packed); i++) {
-        if (i % SR_EXPECTED_MAX == 0) {
-            look_ahead(store, packed, batch);
-        }
-        status = apply_command(store, packed, batch.term, sink, err);
+    while (status == SR_OK && batch.left > 0) {
+        status = apply_some(store, &batch, sink, err);
     }
     return status == SR_OK ? sr_audit_end_block(store, err) : status;
 }

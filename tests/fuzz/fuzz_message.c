@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * What a client may send: a request, by the first byte of the input. Whatever unpacks must be
- * valid or refused, and must come back the same when it is packed and unpacked again.
+ * valid or refused, and must come back the same when it is packed and unpacked again. The
+ * shortcut for puts must agree with protobuf-c.
  */
 #include "base/buf.h"
 #include "base/check.h"
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
 #include "proto/message.h"
+#include "proto/put_command.h"
 #include "proto/validate.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -43,6 +45,22 @@ static struct sr_buf pack(const ProtobufCMessage *message)
     return buf;
 }
 
+static void compare_shortcut(struct sr_arena *arena, struct sr_bytes packed)
+{
+    struct sr_put_command put;
+    if (!sr_put_command_unpack(packed, &put)) {
+        return;
+    }
+    const Strongroom__Command *command = sr_command_unpack(arena, packed, NULL);
+    sr_check(command != NULL);
+    struct sr_buf ours = pack(&put.command.base);
+    struct sr_buf theirs = pack(&command->base);
+    sr_check(sr_bytes_equal((struct sr_bytes){ours.data, ours.size},
+                            (struct sr_bytes){theirs.data, theirs.size}));
+    sr_buf_close(&ours);
+    sr_buf_close(&theirs);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
@@ -52,6 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sr_arena arena;
     struct sr_err err;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    compare_shortcut(&arena, (struct sr_bytes){data + 1, size - 1});
     ProtobufCMessage *message = sr_message_unpack(type, &arena, data + 1, size - 1, &err);
     if (message != NULL) {
         validate(message);
