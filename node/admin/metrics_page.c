@@ -169,6 +169,8 @@ static const struct sr_family store_families[] = {
           "Targets where keys cannot be destroyed."),
     STORE(COUNTER, unopened_values, "subject_values_unopened_total",
           "Reads of a value that no key opens, though its subject was not erased."),
+    STORE(COUNTER, found_ahead, "found_ahead_total",
+          "Searches in the database that were done while their entry went to the disks."),
     STORE(COUNTER, passed_over, "passed_over_total",
           "What the log held and was no command: it had no effect."),
     STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Applying one log entry."),

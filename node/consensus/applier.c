@@ -20,6 +20,9 @@
 /* How often the idle flush thread looks at the free space of the disk. On a full disk it tries
  * again as often. */
 #define FLUSH_IDLE_MS 1000
+/* Entries that wait to be looked at ahead, and the largest of them. */
+#define EXPECTED_MAX       4
+#define EXPECTED_BYTES_MAX ((size_t)256 * 1024)
 
 struct entry {
     struct sr_mail mail;
@@ -41,6 +44,7 @@ struct sr_applier {
     pthread_t storage_thread;
     pthread_t flush_thread;
     struct sr_mailbox entries;
+    struct sr_mailbox expected; /* not committed yet; it kicks `entries` */
     struct sr_mailbox flush_kicks;
     struct sr_mailbox flushed; /* kicks the storage thread while it waits for room */
     struct outbox outboxes[SR_ORIGINS_MAX];
@@ -165,6 +169,24 @@ static void apply_list(struct sr_applier *applier, struct sr_mail *list)
     }
 }
 
+/* Committed entries go first. False: none was expected. */
+static bool look_ahead(struct sr_applier *applier)
+{
+    struct sr_store *store = applier->options.store;
+    struct sr_mail *list = sr_mailbox_take(&applier->expected);
+    bool any = list != NULL;
+    while (list != NULL) {
+        struct entry *entry = sr_container(list, struct entry, mail);
+        list = list->next;
+        if (sr_mailbox_count(&applier->entries) == 0 &&
+            entry->index > sr_store_applied_index(store)) {
+            sr_store_look_ahead(store, entry->data, entry->size);
+        }
+        sr_free(entry);
+    }
+    return any;
+}
+
 static void *storage_main(void *arg)
 {
     struct sr_applier *applier = arg;
@@ -179,9 +201,10 @@ static void *storage_main(void *arg)
             if (!atomic_load(&applier->failed)) {
                 applier->options.on_applied(applier->options.arg);
             }
-        } else if (stopping) {
-            return NULL;
-        } else {
+        } else if (!look_ahead(applier)) {
+            if (stopping) {
+                return NULL;
+            }
             sr_mailbox_wait(&applier->entries, (unsigned)(freeze_ms - now_ms));
         }
         now_ms = sr_clock_monotonic_ns() / 1000000;
@@ -237,11 +260,17 @@ static void *flush_main(void *arg)
 
 /* ---- From outside ---- */
 
+static void kick(void *mailbox)
+{
+    sr_mailbox_kick(mailbox);
+}
+
 struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
 {
     struct sr_applier *applier = sr_zalloc(sizeof(*applier));
     applier->options = *options;
     sr_mailbox_init(&applier->entries, SR_APPLY_ENTRIES_MAX, NULL, NULL);
+    sr_mailbox_init(&applier->expected, EXPECTED_MAX, kick, &applier->entries);
     sr_mailbox_init(&applier->flush_kicks, 1, NULL, NULL);
     sr_mailbox_init(&applier->flushed, 1, NULL, NULL);
     sr_check(pthread_create(&applier->storage_thread, NULL, storage_main, applier) == 0);
@@ -276,23 +305,37 @@ void sr_applier_stop(struct sr_applier *applier)
     pthread_join(applier->flush_thread, NULL);
     flush_rest(applier);
     sr_mailbox_close(&applier->entries);
+    sr_mailbox_close(&applier->expected);
     sr_mailbox_close(&applier->flush_kicks);
     sr_mailbox_close(&applier->flushed);
     sr_free(applier);
 }
 
-void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
-                     enum sr_entry_type type, const uint8_t *data, size_t size)
+static struct entry *entry_new(uint64_t index, const uint8_t *data, size_t size)
 {
     sr_check(data != NULL || size == 0);
     struct entry *entry = sr_alloc(sizeof(*entry) + size);
-    entry->index = index;
-    entry->term = term;
-    entry->type = type;
-    entry->size = size;
+    *entry = (struct entry){.index = index, .size = size};
     if (size > 0) {
         memcpy(entry->data, data, size);
     }
+    return entry;
+}
+
+void sr_applier_expect(struct sr_applier *applier, uint64_t index, const uint8_t *data, size_t size)
+{
+    if (size <= EXPECTED_BYTES_MAX && sr_mailbox_count(&applier->expected) < EXPECTED_MAX &&
+        sr_store_wants_look_ahead(applier->options.store)) {
+        sr_mailbox_post_in_turn(&applier->expected, &entry_new(index, data, size)->mail);
+    }
+}
+
+void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
+                     enum sr_entry_type type, const uint8_t *data, size_t size)
+{
+    struct entry *entry = entry_new(index, data, size);
+    entry->term = term;
+    entry->type = type;
     atomic_fetch_add(&applier->backlog_entries, 1);
     atomic_fetch_add(&applier->backlog_bytes, size);
     sr_mailbox_post_in_turn(&applier->entries, &entry->mail);

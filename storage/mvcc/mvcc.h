@@ -82,6 +82,8 @@ struct sr_view *sr_writer_view(struct sr_store *store);
 #define SR_EXPECTED_MAX 16
 /* A hint: these keys, SR_EXPECTED_MAX at most, are about to be looked up. */
 void sr_writer_expect(struct sr_store *store, const struct sr_bytes *keys, size_t count);
+/* A hint: @key will be looked up in a later batch. The caller ends the writer's view. */
+void sr_writer_look_up(struct sr_store *store, struct sr_bytes key);
 
 /* Add a version to the active memtable. Other threads see it only once its revision is published.
  * Key and value are copied. */

@@ -93,6 +93,11 @@ struct sr_outcome_sink {
  * failure, are fatal to the node. */
 int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, size_t size,
                    const struct sr_outcome_sink *sink, struct sr_err *err);
+/* A hint: this batch is on its way to the disks. The keys of its puts are looked up meanwhile, so
+ * that sr_store_apply need not. It changes nothing, and any bytes are safe. */
+void sr_store_look_ahead(struct sr_store *store, const uint8_t *data, size_t size);
+/* Whether that would have been worth it for the last batch. Any thread. */
+bool sr_store_wants_look_ahead(const struct sr_store *store);
 /* An entry of @term without commands (a barrier). It only advances the applied index. */
 int sr_store_apply_empty(struct sr_store *store, uint64_t index, uint64_t term, struct sr_err *err);
 /* A configuration entry, which says who votes. @data is in libraft's format, which the store does
@@ -195,6 +200,7 @@ struct sr_store_metrics {
     struct sr_counter leases_granted;
     struct sr_counter leases_revoked; /* by clients */
     struct sr_counter leases_expired;
+    struct sr_counter found_ahead;     /* searches in LMDB that apply was spared */
     struct sr_counter passed_over;     /* skipped: no command in any version */
     struct sr_counter unopened_values; /* no key opens them, though nobody erased it */
     struct sr_counter flushed_entries;

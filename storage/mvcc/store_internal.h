@@ -28,6 +28,7 @@
 
 struct sr_requests; /* storage/mvcc/request_ids.h */
 struct sr_leases;   /* storage/mvcc/lease_table.h */
+struct sr_idx_key;  /* storage/mvcc/record.h */
 struct sr_applying; /* storage/state/apply.c */
 
 /* How far compaction has removed old versions from LMDB. */
@@ -61,8 +62,10 @@ struct sr_store {
     struct sr_leases *leases;        /* has a mutex of its own */
     struct sr_subjects *subjects;    /* likewise */
     struct sr_view *writer;
-    uint64_t frozen_index; /* applied index of the last freeze */
-    int64_t rung_revision; /* that the bells have told */
+    struct sr_lookup *lookups; /* that were made ahead (writer.c); NULL: none ever was */
+    unsigned searches;         /* keys of this batch that no memtable had */
+    uint64_t frozen_index;     /* applied index of the last freeze */
+    int64_t rung_revision;     /* that the bells have told */
 
     /* Flush thread. */
     struct sr_compaction compaction;
@@ -93,6 +96,7 @@ struct sr_store {
     atomic_bool failed;
     _Atomic uint64_t part_epochs[SR_PARTS]; /* of those that are published */
     atomic_uint alarms;                     /* SR_ALARM_*, likewise */
+    atomic_uint last_searches;              /* of the last batch */
     atomic_bool has_space;
     atomic_bool compaction_pending;
     /* The revision up to which versions may be gone. It is set before the transaction that removes
@@ -197,6 +201,13 @@ static inline bool sr_view_is_open(const struct sr_view *view)
 /* As sr_view_get, but tombstones are found too. */
 int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
                     struct sr_version *ret_version, struct sr_err *err);
+/* The newest version of @name at or below @revision in LMDB alone. SR_NOT_FOUND: there is none.
+ * Other failures are in view->err. */
+int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revision,
+                   struct sr_version *ret_version);
+/* writer.c: the same for the newest version, in the writer's view. */
+int sr_writer_search(struct sr_store *store, struct sr_idx_key *name,
+                     struct sr_version *ret_version);
 /* Report the failure in view->err to the caller and to the store. */
 int sr_view_failed(struct sr_view *view, struct sr_err *err);
 

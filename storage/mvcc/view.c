@@ -246,33 +246,21 @@ uint64_t sr_view_applied_index(const struct sr_view *view)
     return view->state.applied_index;
 }
 
-/* The newest version of @key at or below @revision in LMDB. SR_NOT_FOUND when there is none. */
-static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revision,
-                       struct sr_version *ret_version)
+int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revision,
+                   struct sr_version *ret_version)
 {
-    struct sr_idx_key idx_key;
     struct sr_version version;
-    MDB_val found;
     MDB_val sealed;
     int status;
-    int code;
 
-    if (view->broken != SR_OK) {
-        return view->broken;
-    }
-    if (key.size > SR_KEY_BYTES_MAX) {
-        return SR_NOT_FOUND;
-    }
     sr_lmdb_enter(&view->store->lmdb);
-    idx_key.encrypted_name_size =
-        sr_key_encode(view->store->lmdb.codec, key.data, key.size, idx_key.bytes);
-    sr_idx_key_set_revision(&idx_key, revision);
-    found = sr_idx_key_val(&idx_key);
-    code = sr_index_lookup_seek(view, view->idx, &found, &sealed, &version, &status);
+    sr_idx_key_set_revision(name, revision);
+    MDB_val found = sr_idx_key_val(name);
+    int code = sr_index_lookup_seek(view, view->idx, &found, &sealed, &version, &status);
     if (status != SR_OK) {
         return status;
     }
-    if (code == MDB_NOTFOUND || (code == 0 && !sr_idx_key_same(&idx_key, &found))) {
+    if (code == MDB_NOTFOUND || (code == 0 && !sr_idx_key_same(name, &found))) {
         return SR_NOT_FOUND;
     }
     if (code != 0) {
@@ -280,6 +268,24 @@ static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revisi
     }
     *ret_version = version;
     return SR_OK;
+}
+
+static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revision,
+                       struct sr_version *ret_version)
+{
+    struct sr_store *store = view->store;
+    struct sr_idx_key name;
+
+    if (view->broken != SR_OK) {
+        return view->broken;
+    }
+    if (key.size > SR_KEY_BYTES_MAX) {
+        return SR_NOT_FOUND;
+    }
+    name.encrypted_name_size = sr_key_encode(store->lmdb.codec, key.data, key.size, name.bytes);
+    return view == store->writer && revision == INT64_MAX
+               ? sr_writer_search(store, &name, ret_version)
+               : sr_view_search(view, &name, revision, ret_version);
 }
 
 int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,

@@ -3,9 +3,27 @@
  * The apply thread's access to the store: a view that also sees unpublished changes, and adding
  * versions to the active memtable. The view is opened when a batch first needs it and ends when the
  * batch is published. So an idle store never holds an old LMDB snapshot open.
+ *
+ * In a large store, a put spends most of its time on finding the version that it replaces. That is
+ * done ahead, while the entry goes to the disks (decision 0067). The result is what one snapshot
+ * of LMDB says of one name. So it holds for that snapshot, whatever becomes of the entry.
  */
+#include "base/alloc.h"
 #include "base/check.h"
+#include "storage/mvcc/record.h"
 #include "storage/mvcc/store_internal.h"
+
+#define LOOKUPS 2048
+/* For fewer searches, waking the apply thread takes longer than they do. */
+#define SEARCHES_MIN 8
+
+struct sr_lookup {
+    size_t snapshot; /* LMDB's transaction id */
+    int status;      /* SR_OK or SR_NOT_FOUND */
+    uint32_t name_size;
+    struct sr_version version;
+    uint8_t name[SR_ENCRYPTED_NAME_BYTES_MAX];
+};
 
 struct sr_view *sr_writer_view(struct sr_store *store)
 {
@@ -26,6 +44,61 @@ void sr_writer_expect(struct sr_store *store, const struct sr_bytes *keys, size_
     if (count > 1 && sr_view_is_open(sr_writer_view(store))) {
         sr_memtables_expect(store->writer->tables, SR_TABLES, keys, count);
     }
+}
+
+/* The one place for @name. The last block of an encrypted name is as good as a hash. */
+static struct sr_lookup *place_of(const struct sr_store *store, const struct sr_idx_key *name)
+{
+    return &store->lookups[sr_get_u32(name->bytes + name->encrypted_name_size - 4) % LOOKUPS];
+}
+
+void sr_writer_look_up(struct sr_store *store, struct sr_bytes key)
+{
+    struct sr_view *view = sr_writer_view(store);
+    struct sr_version version = {0};
+    struct sr_idx_key name;
+
+    if (view->broken != SR_OK || key.size > SR_KEY_BYTES_MAX ||
+        sr_memtables_get(view->tables, SR_TABLES, key, INT64_MAX) != NULL) {
+        return;
+    }
+    name.encrypted_name_size = sr_key_encode(store->lmdb.codec, key.data, key.size, name.bytes);
+    int status = sr_view_search(view, &name, INT64_MAX, &version);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return; /* apply will meet it */
+    }
+    if (store->lookups == NULL) {
+        store->lookups = sr_calloc(LOOKUPS, sizeof(*store->lookups));
+    }
+    struct sr_lookup *lookup = place_of(store, &name);
+    lookup->snapshot = mdb_txn_id(view->txn);
+    lookup->status = status;
+    lookup->version = version;
+    lookup->name_size = (uint32_t)name.encrypted_name_size;
+    memcpy(lookup->name, name.bytes, name.encrypted_name_size);
+}
+
+int sr_writer_search(struct sr_store *store, struct sr_idx_key *name,
+                     struct sr_version *ret_version)
+{
+    const struct sr_lookup *lookup = store->lookups == NULL ? NULL : place_of(store, name);
+
+    store->searches++;
+    if (lookup == NULL || lookup->snapshot != mdb_txn_id(store->writer->txn) ||
+        !sr_bytes_equal((struct sr_bytes){lookup->name, lookup->name_size},
+                        (struct sr_bytes){name->bytes, name->encrypted_name_size})) {
+        return sr_view_search(store->writer, name, INT64_MAX, ret_version);
+    }
+    sr_count(&store->metrics.found_ahead, 1);
+    if (lookup->status == SR_OK) {
+        *ret_version = lookup->version;
+    }
+    return lookup->status;
+}
+
+bool sr_store_wants_look_ahead(const struct sr_store *store)
+{
+    return atomic_load_explicit(&store->last_searches, memory_order_relaxed) >= SEARCHES_MIN;
 }
 
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,

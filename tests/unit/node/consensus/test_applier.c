@@ -24,7 +24,8 @@ struct sr_store {
     uint64_t room;    /* entries that fit before it is full */
     int flush_status; /* what flushes return */
     uint64_t fail_apply_at;
-    uint64_t origin; /* whose command each entry carries */
+    uint64_t looked_at; /* the last entry that was seen ahead */
+    uint64_t origin;    /* whose command each entry carries */
     struct sr_store_metrics metrics;
 };
 
@@ -148,6 +149,21 @@ bool sr_store_has_work(const struct sr_store *store)
 {
     (void)store;
     return false;
+}
+
+bool sr_store_wants_look_ahead(const struct sr_store *store)
+{
+    (void)store;
+    return true;
+}
+
+void sr_store_look_ahead(struct sr_store *store, const uint8_t *data, size_t size)
+{
+    pthread_mutex_lock(&store->mutex);
+    memcpy(&store->looked_at, data, size);
+    assert_true(store->looked_at > store->applied);
+    pthread_cond_broadcast(&store->changed);
+    pthread_mutex_unlock(&store->mutex);
 }
 
 /* ---- The fixture ---- */
@@ -344,6 +360,29 @@ static void a_failed_flush_is_told_once(void **state)
     assert_int_equal(fixture->store.durable, 0);
 }
 
+static void expect(struct fixture *fixture, uint64_t index)
+{
+    sr_applier_expect(fixture->applier, index, (const uint8_t *)&index, sizeof(index));
+}
+
+static void an_entry_is_looked_at_only_before_it_is_applied(void **state)
+{
+    struct fixture *fixture = *state;
+    expect(fixture, 1);
+    pthread_mutex_lock(&fixture->store.mutex);
+    while (fixture->store.looked_at == 0) {
+        pthread_cond_wait(&fixture->store.changed, &fixture->store.mutex);
+    }
+    assert_int_equal(fixture->store.applied, 0);
+    pthread_mutex_unlock(&fixture->store.mutex);
+    for (uint64_t index = 1; index <= 500; index++) {
+        post(fixture, index, index);
+        expect(fixture, index + index % 3);
+    }
+    sr_applier_stop(fixture->applier);
+    assert_int_equal(fixture->store.applied, 500);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +394,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_disk_holds_entries_back_and_loses_none, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_failed_apply_is_told_once_and_nothing_follows_it, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_entry_is_looked_at_only_before_it_is_applied, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_failed_flush_is_told_once, set_up, tear_down),
     };
