@@ -165,7 +165,7 @@ storage:
   # Applied changes gather in memory and go to the database in one transaction at either bound, or
   # after 2 s; the log keeps them safe in between. 16 to 1000000 entries, 64 KiB to 4 GiB. Takes up
   # to twice this much memory.
-  memtable_entries: 50000
+  memtable_entries: 25000
   memtable_bytes: 33554432
   # The database's index is brought up to date in larger pieces of this many entries, 16 to
   # 10000000. More means less written per change, 300 bytes of memory for each, and a longer start.

@@ -248,7 +248,7 @@
 
 /* A memtable is frozen and flushed at any of these three limits. Two of them, one that fills and
  * one that is flushed, are the node's largest memory. */
-#define SR_MEMTABLE_ENTRIES_MAX 50000
+#define SR_MEMTABLE_ENTRIES_MAX 25000
 #define SR_MEMTABLE_BYTES_MAX   (32 * 1024 * 1024)
 #define SR_FLUSH_INTERVAL_MS    2000
 /* The index buffer: headers in memory that the index in LMDB lacks yet, about 150 bytes each. There
