@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/huge.h"
 #include "base/log.h"
 
 static size_t whole_pages(size_t size)
@@ -25,6 +26,9 @@ void *sr_secret_alloc(size_t size)
     size_t mapped = whole_pages(size == 0 ? 1 : size);
     void *memory = mmap(NULL, mapped, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     sr_check(memory != MAP_FAILED);
+    if (mapped % SR_HUGE_BYTES == 0) {
+        (void)madvise(memory, mapped, MADV_HUGEPAGE); /* a table of many keys */
+    }
     if (mlock(memory, mapped) != 0) {
         /* RLIMIT_MEMLOCK may be 0 in a container; the page is still never dumped. */
         sr_log(SR_LOG_WARN, "secret", "cannot lock key memory, it may reach swap", "bytes=%zu",

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/huge.h"
 #include "base/list.h"
 #include "proto/limits.h"
 #include "storage/keys/provider.h"
@@ -20,12 +21,16 @@ struct sr_subject_row {
     bool follows;    /* an erased row of the same subject */
 };
 
+/* A block is one huge page. */
+#define BLOCK_ROWS (SR_HUGE_BYTES / sizeof(struct sr_subject_row))
+#define BLOCKS_MAX (SR_SUBJECTS_MAX / BLOCK_ROWS + 1)
+
 struct sr_subjects {
     /* Guards all that follows. A cipher holds it for reading while it works with a key. */
     pthread_rwlock_t lock;
     struct sr_subjects_point point;
     uint32_t living;
-    struct sr_subject_row *blocks[SR_SUBJECTS_MAX / SR_SUBJECT_PIECE_ROWS];
+    struct sr_subject_row *blocks[BLOCKS_MAX];
     uint32_t *slots; /* hash table: 1 + the number of a subject's newest row; 0: free */
     unsigned slot_bits;
     uint64_t multiplier;                 /* random, so that nobody can choose ids that collide */

@@ -6,6 +6,7 @@
 #include "storage/keys/subject_table.h"
 
 #include <string.h>
+#include <sys/mman.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
@@ -13,7 +14,10 @@
 #include "storage/keys/seal.h"
 #include "storage/keys/subject_impl.h"
 
-#define BLOCK_BYTES (SR_SUBJECT_PIECE_ROWS * sizeof(struct sr_subject_row))
+static size_t slot_bytes(const struct sr_subjects *table)
+{
+    return sizeof(*table->slots) << table->slot_bits;
+}
 
 struct sr_subjects *sr_subjects_new(void)
 {
@@ -27,7 +31,7 @@ struct sr_subjects *sr_subjects_new(void)
     sr_random_bytes(&table->multiplier, sizeof(table->multiplier));
     table->multiplier |= 1;
     table->slot_bits = 4;
-    table->slots = sr_calloc((size_t)1 << table->slot_bits, sizeof(*table->slots));
+    table->slots = sr_huge_map(slot_bytes(table));
     return table;
 }
 
@@ -37,12 +41,12 @@ void sr_subjects_free(struct sr_subjects *table)
         return;
     }
     sr_check(sr_list_is_empty(&table->ciphers));
-    for (size_t i = 0; i < SR_SUBJECTS_MAX / SR_SUBJECT_PIECE_ROWS; i++) {
-        sr_secret_free(table->blocks[i], BLOCK_BYTES);
+    for (size_t i = 0; i < BLOCKS_MAX; i++) {
+        sr_secret_free(table->blocks[i], SR_HUGE_BYTES);
     }
     sr_secret_free(table->epoch_keys, table->epoch_capacity * SR_KEY_BYTES);
     sr_buf_close(&table->doomed);
-    sr_free(table->slots);
+    munmap(table->slots, slot_bytes(table));
     pthread_rwlock_destroy(&table->lock);
     sr_free(table);
 }
@@ -51,7 +55,7 @@ void sr_subjects_free(struct sr_subjects *table)
 
 static struct sr_subject_row *row_at(const struct sr_subjects *table, uint32_t number)
 {
-    return &table->blocks[number / SR_SUBJECT_PIECE_ROWS][number % SR_SUBJECT_PIECE_ROWS];
+    return &table->blocks[number / BLOCK_ROWS][number % BLOCK_ROWS];
 }
 
 /* The slot of @id, or the free one where it belongs. */
@@ -142,7 +146,7 @@ static void grow(struct sr_subjects *table)
     struct sr_subjects larger = {.slot_bits = table->slot_bits + 1,
                                  .multiplier = table->multiplier};
     memcpy(larger.blocks, table->blocks, sizeof(larger.blocks));
-    larger.slots = sr_calloc((size_t)1 << larger.slot_bits, sizeof(*larger.slots));
+    larger.slots = sr_huge_map(slot_bytes(&larger));
     for (uint32_t i = 0; i < table->point.rows; i++) {
         *slot_of(&larger, row_at(table, i)->subject.id) = i + 1;
     }
@@ -151,7 +155,7 @@ static void grow(struct sr_subjects *table)
     table->slots = larger.slots;
     table->slot_bits = larger.slot_bits;
     pthread_rwlock_unlock(&table->lock);
-    sr_free(old);
+    munmap(old, slot_bytes(table) / 2);
 }
 
 /* Move @row into the table, and wipe it. False: the table is full. */
@@ -162,8 +166,8 @@ static bool append(struct sr_subjects *table, struct sr_subject_row *row)
         if (number >> (table->slot_bits - 1) != 0) {
             grow(table);
         }
-        if (number % SR_SUBJECT_PIECE_ROWS == 0) {
-            table->blocks[number / SR_SUBJECT_PIECE_ROWS] = sr_secret_alloc(BLOCK_BYTES);
+        if (number % BLOCK_ROWS == 0) {
+            table->blocks[number / BLOCK_ROWS] = sr_secret_alloc(SR_HUGE_BYTES);
         }
         uint32_t *slot = slot_of(table, row->subject.id);
         row->follows = *slot != 0;
@@ -362,7 +366,6 @@ void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint
     pthread_rwlock_rdlock(&table->lock);
     *ret_subjects = table->living;
     *ret_bytes =
-        (table->point.rows + SR_SUBJECT_PIECE_ROWS - 1) / SR_SUBJECT_PIECE_ROWS * BLOCK_BYTES +
-        (sizeof(*table->slots) << table->slot_bits);
+        (table->point.rows + BLOCK_ROWS - 1) / BLOCK_ROWS * SR_HUGE_BYTES + slot_bytes(table);
     pthread_rwlock_unlock(&table->lock);
 }

@@ -9,10 +9,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/huge.h"
 #include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/lease_table.h"
 #include "storage/mvcc/lmdb_format.h"
-#include "storage/mvcc/memtable_arena.h"
 #include "storage/mvcc/record.h"
 #include "storage/mvcc/store_internal.h"
 

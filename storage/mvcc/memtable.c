@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/huge.h"
 #include "storage/keys/siphash.h"
 #include "storage/mvcc/memtable_arena.h"
 #include "storage/mvcc/memtable_impl.h"

@@ -25,14 +25,4 @@ static inline size_t sr_plain_bytes(const struct sr_plain_arena *arena)
 }
 void sr_plain_close(struct sr_plain_arena *arena);
 
-/* Map @size bytes of zeros, on huge pages if the system has them. @size is a multiple of 2 MiB, and
- * the memory is aligned to 2 MiB. Never NULL. Release it with munmap or sr_huge_release. Any
- * thread, as the next two. */
-void *sr_huge_map(size_t size);
-/* Wipe the first @used bytes of a mapping of @size; the rest must be zeros. Up to 32 MiB are kept
- * for sr_huge_map, and the system gets the others. */
-void sr_huge_release(void *memory, size_t size, size_t used);
-/* Give the system what has been kept in vain for a while. */
-void sr_huge_trim(void);
-
 #endif

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/huge.h"
 #include "storage/keys/siphash.h"
 #include "storage/mvcc/memtable.h"
-#include "storage/mvcc/memtable_arena.h"
 
 static const uint8_t hash_key[16] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
 
@@ -225,7 +225,7 @@ static void names_that_differ_late_and_little_are_in_order(void **state)
 
 static void memory_that_is_used_again_is_zeros(void **state)
 {
-    const size_t size = (size_t)2 << 20;
+    const size_t size = SR_HUGE_BYTES;
     uint8_t *first = sr_huge_map(size);
 
     (void)state;
