@@ -26,9 +26,12 @@ static inline bool has(struct sr_reader *reader, unsigned number, enum wire_type
 
 static inline uint64_t take_number(struct sr_reader *reader, unsigned number, uint64_t max)
 {
-    uint64_t value = has(reader, number, VARINT) ? sr_read_varint(reader) : 0;
-
-    reader->failed |= value > max;
+    if (!has(reader, number, VARINT)) {
+        return 0;
+    }
+    uint64_t value = sr_read_varint(reader);
+    /* Bits beyond 64 get lost here, but for protobuf-c they make a bool true. */
+    reader->failed |= value > max || (value == 0 && reader->data[reader->offset - 1] != 0);
     return value;
 }
 

@@ -115,15 +115,16 @@ static void it_leaves_all_else_to_the_long_way(void **state)
     }
     static const struct sr_bytes others[] = {
         BYTES(""),
-        BYTES("\x3a\x00"),                             /* a delete */
-        BYTES("\x32\x00\x3a\x00"),                     /* a put that becomes one */
-        BYTES("\x32\x00\x32\x00"),                     /* in two parts */
-        BYTES("\x32\x00\xf8\x01\x01"),                 /* with a field of the future */
-        BYTES("\x32\x02\x38\x01"),                     /* likewise, inside */
-        BYTES("\x1a\x01x\x32\x00"),                    /* a short request id */
-        BYTES("\x22\x02x\x00\x32\x00"),                /* a zero in a name */
-        BYTES("\x32\x80\x80\x80\x80\x80\x00"),         /* a length of six bytes */
-        BYTES("\x32\x00\xa8\x01\x80\x80\x80\x80\x10"), /* an epoch of 33 bits */
+        BYTES("\x3a\x00"),             /* a delete */
+        BYTES("\x32\x00\x3a\x00"),     /* a put that becomes one */
+        BYTES("\x32\x00\x32\x00"),     /* in two parts */
+        BYTES("\x32\x00\xf8\x01\x01"), /* with a field of the future */
+        BYTES("\x32\x02\x38\x01"),     /* likewise, inside */
+        BYTES("\x32\x0b\x28\x80\x80\x80\x80\x80\x80\x80\x80\x80\x02"), /* true by its 65th bit */
+        BYTES("\x1a\x01x\x32\x00"),                                    /* a short request id */
+        BYTES("\x22\x02x\x00\x32\x00"),                                /* a zero in a name */
+        BYTES("\x32\x80\x80\x80\x80\x80\x00"),                         /* a length of six bytes */
+        BYTES("\x32\x00\xa8\x01\x80\x80\x80\x80\x10"),                 /* an epoch of 33 bits */
     };
 
     (void)state;
