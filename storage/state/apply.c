@@ -117,13 +117,14 @@ static int enter_term(struct sr_store *store, uint64_t term, struct sr_err *err)
 static int apply_packed(struct sr_store *store, struct sr_bytes packed, uint64_t term,
                         const struct sr_outcome_sink *sink, struct sr_err *err)
 {
-    sr_arena_reset(&store->applying->arena);
     const Strongroom__Command *command = sr_command_unpack(&store->applying->arena, packed, err);
-    if (command == NULL && err->status == SR_INVALID) {
+    int status = command == NULL ? err->status : apply_command(store, command, term, sink, err);
+    sr_arena_reset(&store->applying->arena);
+    if (command == NULL && status == SR_INVALID) {
         sr_count(&store->metrics.passed_over, 1);
         return SR_OK;
     }
-    return command == NULL ? err->status : apply_command(store, command, term, sink, err);
+    return status;
 }
 
 /* Apply the puts that come next in @batch, and one other command if that ends them. The store
