@@ -21,7 +21,7 @@ struct sr_subject_row {
     bool follows;    /* an erased row of the same subject */
 };
 
-/* A block is one huge page. */
+/* A block is one huge page, where the kernel aligns it (Linux 6.7). */
 #define BLOCK_ROWS (SR_HUGE_BYTES / sizeof(struct sr_subject_row))
 #define BLOCKS_MAX (SR_SUBJECTS_MAX / BLOCK_ROWS + 1)
 

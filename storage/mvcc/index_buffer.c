@@ -160,10 +160,20 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
 }
 
+/* How many entries of @flushing go with @beside, so that it is gone before `filling` is half full,
+ * by either of its bounds. */
+static size_t pace_of(const struct sr_memtable *flushing, const struct sr_memtable *beside)
+{
+    size_t by_bytes =
+        entries_of(flushing) * atomic_load(&beside->bytes) / SR_INDEX_BUFFER_VALUE_BYTES_MAX;
+
+    return 2 * (entries_of(beside) > by_bytes ? entries_of(beside) : by_bytes);
+}
+
 /* How many entries to write in one slice, so that it changes about SLICE_LEAVES leaf pages. Each
  * entry is assumed to change a page of its own until there are more entries than pages. A slice is
- * never more than a quarter of the buffer's bound. Beside a memtable, twice its entries keep pace:
- * a few puts do not wait for all that many left behind. */
+ * never more than a quarter of the buffer's bound. Beside new versions it only keeps pace: a few
+ * puts do not wait for all that many left behind. */
 static size_t slice_entries(const struct sr_store *store, const struct sr_memtable *flushing,
                             const struct sr_memtable *beside)
 {
@@ -172,8 +182,8 @@ static size_t slice_entries(const struct sr_store *store, const struct sr_memtab
     size_t slice = SLICE_LEAVES * (entries > leaves && leaves > 0 ? entries / leaves : 1);
     size_t most = store->options.index_buffer_entries_max / 4 + 1;
 
-    if (beside != NULL && entries_of(beside) > 0 && 2 * entries_of(beside) < most) {
-        most = 2 * entries_of(beside);
+    if (beside != NULL && entries_of(beside) > 0 && pace_of(flushing, beside) < most) {
+        most = pace_of(flushing, beside);
     }
     return slice < most ? slice : most;
 }

@@ -23,7 +23,8 @@ struct sr_plain_block {
 static struct sr_plain_block *block_new(size_t size, bool first)
 {
     struct sr_plain_block *block;
-    size_t unit = first ? FIRST_BLOCK_BYTES : SR_HUGE_BYTES;
+    size_t unit =
+        first && size + sizeof(*block) < SR_HUGE_BYTES ? FIRST_BLOCK_BYTES : SR_HUGE_BYTES;
 
     size = (size + sizeof(*block) + unit - 1) / unit * unit;
     block = sr_huge_map(size);

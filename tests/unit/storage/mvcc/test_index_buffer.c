@@ -145,6 +145,26 @@ static void a_few_puts_write_a_few_headers(void **state)
     check_all();
 }
 
+static void a_few_large_values_write_many_headers(void **state)
+{
+    const struct sr_index_buffer *buffer = &fixture.store->index_buffer;
+    struct sr_bytes large = {.size = SR_INDEX_BUFFER_VALUE_BYTES_MAX / 16};
+    uint8_t *zeros = calloc(1, large.size);
+    uint64_t seed = 8;
+
+    (void)state;
+    while (buffer->flushing == NULL) {
+        put_many(16, &seed);
+        fixture_flush(&fixture);
+    }
+    large.data = zeros;
+    fixture_change(&fixture, 0, sr_bytes_of("large"), &large);
+    fixture_publish(&fixture);
+    fixture_flush(&fixture);
+    assert_int_equal(buffer->flushed, 2 * 48 / 16);
+    free(zeros);
+}
+
 /* Reopen after a few flushes, with the index at every stage. */
 static void survives_restarts(void **state)
 {
@@ -231,6 +251,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(gathers_over_several_flushes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(is_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_few_puts_write_a_few_headers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_few_large_values_write_many_headers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(survives_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(catches_up_at_open, set_up, tear_down),
         cmocka_unit_test_setup_teardown(compaction_waits_for_the_index, set_up, tear_down),
