@@ -88,7 +88,7 @@ static bool may_go_on(const struct strongroom_result *answer, enum sr_remote_use
 {
     bool is_unserved = answer->code == STRONGROOM_UNAVAILABLE || answer->code == STRONGROOM_TIMEOUT;
     if ((is_unserved && answer->grpc_code == 0) || is_error(answer, SR_API_UNHEALTHY) ||
-        is_error(answer, SR_API_NOT_FOR_LEARNER)) {
+        is_error(answer, SR_API_NOT_FOR_LEARNER) || is_error(answer, SR_API_STOPPED)) {
         return true;
     }
     if (use == REMOTE_WHERE_ABLE) {

@@ -173,7 +173,7 @@ Strongroom__ClusterRecord *service_change_open(struct sr_service *service, struc
 void service_change_refuse(struct sr_service *service, struct sr_call *call,
                            enum sr_api_error error);
 /* Whether the rules of node/cluster allow @action on @target. @forced overrides them, and is
- * logged. False: refused, and the call has been answered. */
+ * logged. False: refused, as by service_change_refuse; a drain at once. */
 bool service_change_judge(struct sr_service *service, struct sr_call *call,
                           const Strongroom__ClusterRecord *record, enum sr_rule_action action,
                           uint64_t target, const char *target_zone, bool forced);

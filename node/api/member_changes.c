@@ -102,6 +102,10 @@ bool service_change_judge(struct sr_service *service, struct sr_call *call,
     if (rule == SR_RULE_NONE) {
         return true;
     }
+    if (!forced && !service->is_current && action != SR_ACTION_DRAIN) {
+        service_change_refuse(service, call, SR_API_NONE); /* the record may be out of date */
+        return false;
+    }
     sr_log(SR_LOG_WARN, "audit", forced ? "rule overridden" : "change refused",
            "actor=\"%s\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"", call->actor,
            sr_rule_action_name(action), target, sr_rule_name(rule), sentence);

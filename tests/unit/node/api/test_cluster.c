@@ -244,11 +244,11 @@ static void who_is_needed_stays(void **state)
     struct world *world = *state;
     found_cluster(world);
     expect_error(caught_up(world, member_remove(world, 6)), SR_API_MEMBER_NOT_FOUND);
-    expect_status(member_remove(world, 7), SR_GRPC_FAILED_PRECONDITION,
+    expect_status(caught_up(world, member_remove(world, 7)), SR_GRPC_FAILED_PRECONDITION,
                   "strongroom: removing c would leave 2 voters so spread that the loss of 1 zone "
                   "is fatal: add a voter in zone z3 first");
     set_progress(5, SR_ROLE_VOTER, false);
-    expect_status(member_remove(world, 7), SR_GRPC_FAILED_PRECONDITION,
+    expect_status(caught_up(world, member_remove(world, 7)), SR_GRPC_FAILED_PRECONDITION,
                   "strongroom: removing c would leave 1 of 2 voters working, which is no majority: "
                   "add a voter in zone z3 first");
     consensus.progress_count = 0;
@@ -369,6 +369,20 @@ static void who_is_not_here_yet_is_removed_all_the_same(void **state)
     Etcdserverpb__MemberListResponse *left = list(world);
     assert_int_equal(left->n_members, 3);
     release(left);
+}
+
+static void a_rule_refuses_nothing_by_an_old_record(void **state)
+{
+    struct world *world = *state;
+    found_cluster(world);
+    struct test_call *test = member_remove(world, 7);
+    expect_open(test);
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
+    change.expected_epoch = 1;
+    change.remove = 7;
+    apply_change(world, &change);
+    expect_error(caught_up(world, test), SR_API_MEMBER_NOT_FOUND);
 }
 
 /* ---- Epochs ---- */
@@ -640,6 +654,7 @@ int main(void)
         TEST(urls_are_checked),
         TEST(one_learner_at_a_time),
         TEST(who_is_needed_stays),
+        TEST(a_rule_refuses_nothing_by_an_old_record),
         TEST(who_is_not_here_yet_is_removed_all_the_same),
         TEST(a_removal_is_answered_when_it_is_a_fact),
         TEST(a_removal_that_takes_long_is_answered_too),

@@ -285,6 +285,7 @@ static void member_is_removed_by_name(void **state)
         SR_API_MEMBER_NOT_FOUND);
     request.name = name;
     struct test_call *test = call(world, "/strongroom.v1.Cluster/MemberRemove", &request.base);
+    (void)caught_up(world, test);
     assert_int_equal(test->code, SR_GRPC_FAILED_PRECONDITION); /* no zone could be lost then */
     call_free(test);
     request.force = true;
