@@ -245,6 +245,16 @@ static int tear_down(void **state)
     return rmdir(directory);
 }
 
+/* In this life all start anew, and one is set back. The only one with the last entries says so, and
+ * is cut off before the election. */
+static void the_longest_log_counts_after_its_link_fell(void **state)
+{
+    (void)state;
+    struct world_summary summary = life(700133, 3);
+    assert_true(summary.set_backs > 0);
+    assert_string_equal(summary.violation, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +278,7 @@ int main(void)
         cmocka_unit_test(a_read_that_outlives_its_permission_is_found),
         cmocka_unit_test(a_refusal_by_a_member_that_lags_is_found),
         cmocka_unit_test(who_is_set_back_follows_no_leader_that_slept),
+        cmocka_unit_test(the_longest_log_counts_after_its_link_fell),
     };
 #ifdef __SANITIZE_ADDRESS__
     cmocka_set_skip_filter("*_found"); /* a sanitizer looks for other mistakes than planted ones */

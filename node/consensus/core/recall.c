@@ -320,15 +320,17 @@ bool sr_core_recall_may_stand(const struct sr_core *core)
 
 /* Whether another voter has a longer log than the candidate. This counts only soon after a start,
  * when perhaps nobody remembers who had what. Of all voters that are up, the longest log has
- * everything that any of them has acknowledged. */
+ * everything that any of them has acknowledged. Until we have met a leader, a voter counts also
+ * after its link fell: what it told may be all that is known of those entries. */
 static bool is_outdone(const struct sr_core *core, const Strongroom__RequestVote *message)
 {
     if (core->now_ms - core->recall.since_ms >= core->options.recall_patience_ms) {
         return false;
     }
+    bool met_leader = core->leader_heard_ms != 0 || core->recall.led_ms != 0;
     for (size_t i = 0; i < core->peer_count; i++) {
         const struct sr_core_peer_recall *of = &core->peers[i].recall;
-        if (core->peers[i].up && of->heard && !of->is_set_back &&
+        if ((core->peers[i].up || !met_leader) && of->heard && !of->is_set_back &&
             sr_core_is_voter(core, core->peers[i].id) &&
             (of->last_term > message->last_log_term ||
              (of->last_term == message->last_log_term &&
