@@ -1,7 +1,8 @@
 # More than a hundred programs that are linked anew by each change: with mold, where that is there.
 find_program(MOLD mold)
 if(MOLD)
-    add_link_options(-fuse-ld=mold)
+    # mold 1.10 may begin RELRO in a page that it has not mapped. Such a program does not start.
+    add_link_options(-fuse-ld=mold -Wl,-z,norelro)
 endif()
 
 add_subdirectory(simulation)
