@@ -58,6 +58,7 @@ static int add_entry(struct sr_store *store, struct sr_audit_entry *entry, struc
             status = sr_audit_end_block(store, err);
         }
         if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {
+            entry->fields[SR_AUDIT_OPERATION] = operation;
             return status;
         }
         (void)snprintf(continued, sizeof(continued), "%.*s.continued", (int)operation.size,
