@@ -1,8 +1,8 @@
-# More than a hundred programs that are linked anew by each change: with mold, where that is there.
-find_program(MOLD mold)
-if(MOLD)
-    # mold 1.10 may begin RELRO in a page that it has not mapped. Such a program does not start.
-    add_link_options(-fuse-ld=mold -Wl,-z,norelro)
+# More than a hundred programs that are linked anew by each change: with lld, where that is there.
+# Not with mold: its version 1.10 has hung in a link, and has made a program that does not load.
+find_program(LLD ld.lld)
+if(LLD)
+    add_link_options(-fuse-ld=lld)
 endif()
 
 add_subdirectory(simulation)
