@@ -2,7 +2,7 @@
 """Compares two clusters that differ by a few percent.
 
 The speed of a shared machine changes from second to second, by more than that. So the two take turns
-of a fifth of a second, each with its load program, while the other is frozen. What is left differs from
+of a tenth of a second, each with its load program, while the other is frozen. What is left differs from
 one start of the nodes to the next. So each round starts them anew, and the rounds give the error.
 """
 
@@ -14,7 +14,7 @@ import statistics
 import subprocess
 import time
 
-TURN_S = 0.2
+TURN_S = 0.1
 SETTINGS = {"election_timeout_ms": 1000}  # of both clusters: a turn must not cause an election
 SETTLE_S = 3  # for the last flush
 
@@ -26,8 +26,8 @@ def signal_all(pids, number):
 
 def take_turns(clusters, op, clients, keys, seconds, *more):
     """Calls, and the processor time of its nodes in seconds, for each of @clusters."""
-    commands = [each.load_command("--op", op, "--clients", clients, "--keys", keys, "--seconds", seconds,
-                                  *more, endpoints=each.leader_first()) for each in clusters]
+    work = "--op", op, "--clients", clients, "--keys", keys, "--seconds", seconds, "--seed", time.monotonic_ns()
+    commands = [each.load_command(*work, *more, endpoints=each.leader_first()) for each in clusters]
     nodes = [each.pids() for each in clusters]
     before = [each.usage() for each in clusters]
     loads = [subprocess.Popen(command, stdout=subprocess.PIPE) for command in commands]
