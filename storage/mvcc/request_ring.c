@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The hash table uses open addressing and is at most half full. It and the ring double when they
- * become too small. The hash is seeded, so nobody can choose names that collide.
+ * become too small. Their content moves by and by: millions at once would stop all writes for a
+ * second. The hash is seeded, so nobody can choose names that collide.
  */
 #include "storage/mvcc/request_ring.h"
 
@@ -12,26 +13,36 @@
 #include "proto/limits.h"
 
 #define RING_SIZE_FIRST ((size_t)4096)
+/* With each new name. So the former ring is gone long before the new one is full. */
+#define MOVES 4
 
 _Static_assert((SR_TIMED_REQUESTS_MAX & (SR_TIMED_REQUESTS_MAX - 1)) == 0, "doubled up to it");
 
-static struct sr_request_place *place_of(const struct sr_requests *requests, uint64_t number)
+static struct sr_request_ring ring_of(size_t size)
 {
-    return &requests->ring[number & (requests->size - 1)];
+    return (struct sr_request_ring){size, sr_calloc(size, sizeof(struct sr_request_place)),
+                                    sr_calloc(size * 2, sizeof(uint32_t))};
 }
 
-static size_t table_mask(const struct sr_requests *requests)
+static void close_ring(struct sr_request_ring *ring)
 {
-    return requests->size * 2 - 1;
+    sr_free(ring->places);
+    sr_free(ring->table);
+    *ring = (struct sr_request_ring){0};
+}
+
+static struct sr_request_place *place_of(const struct sr_requests *requests, uint64_t number)
+{
+    const struct sr_request_ring *ring =
+        number < requests->former_end ? &requests->former : &requests->ring;
+    return &ring->places[number & (ring->size - 1)];
 }
 
 struct sr_requests *sr_request_ring_new(const uint8_t seed[16])
 {
     struct sr_requests *requests = sr_zalloc(sizeof(*requests));
     memcpy(requests->seed, seed, sizeof(requests->seed));
-    requests->size = RING_SIZE_FIRST;
-    requests->ring = sr_calloc(requests->size, sizeof(struct sr_request_place));
-    requests->table = sr_calloc(requests->size * 2, sizeof(uint32_t));
+    requests->ring = ring_of(RING_SIZE_FIRST);
     return requests;
 }
 
@@ -51,83 +62,113 @@ void sr_requests_free(struct sr_requests *requests)
     for (uint64_t number = requests->first_fresh; number < requests->next; number++) {
         sr_remembered_unref(place_of(requests, number)->fresh);
     }
-    sr_free(requests->ring);
-    sr_free(requests->table);
+    close_ring(&requests->ring);
+    close_ring(&requests->former);
     sr_free(requests);
 }
 
-static size_t slot_of(const struct sr_requests *requests, const struct sr_request_name *name)
+/* ---- The hash table ---- */
+
+static size_t hash_of(const struct sr_requests *requests, const struct sr_request_name *name)
 {
     uint64_t words[2];
     memcpy(words, name->bytes, sizeof(words));
     uint64_t mixed = (words[0] ^ requests->seed[0]) * (words[1] | 1);
     mixed ^= mixed >> 32;
     mixed = (mixed ^ requests->seed[1]) * (words[0] | 1);
-    return (size_t)(mixed >> 32) & table_mask(requests);
+    return (size_t)(mixed >> 32);
 }
 
-/* The slot that holds @name, or the empty one where it belongs. */
-static size_t find_slot(const struct sr_requests *requests, const struct sr_request_name *name)
+/* The slot of @ring that holds @name, or the empty one where it belongs. */
+static size_t find_slot(const struct sr_requests *requests, const struct sr_request_ring *ring,
+                        const struct sr_request_name *name)
 {
-    size_t slot = slot_of(requests, name);
-    while (requests->table[slot] != 0) {
-        const struct sr_request_place *place = &requests->ring[requests->table[slot] - 1];
-        if (memcmp(&place->name, name, sizeof(*name)) == 0) {
-            break;
-        }
-        slot = (slot + 1) & table_mask(requests);
+    size_t mask = ring->size * 2 - 1;
+    size_t slot = hash_of(requests, name) & mask;
+    while (ring->table[slot] != 0 &&
+           memcmp(&ring->places[ring->table[slot] - 1].name, name, sizeof(*name)) != 0) {
+        slot = (slot + 1) & mask;
     }
     return slot;
 }
 
-/* Empty @slot, and move up the entries that were stored further on because of it. */
-static void empty_slot(struct sr_requests *requests, size_t slot)
+/* Take @name out, and move up the entries that were stored further on because of it. */
+static void take_from_table(struct sr_requests *requests, const struct sr_request_name *name)
 {
-    size_t mask = table_mask(requests);
-    size_t gap = slot;
-    for (size_t at = (gap + 1) & mask; requests->table[at] != 0; at = (at + 1) & mask) {
-        size_t home = slot_of(requests, &requests->ring[requests->table[at] - 1].name);
+    struct sr_request_ring *ring = &requests->ring;
+    size_t mask = ring->size * 2 - 1;
+    size_t gap = find_slot(requests, ring, name);
+    for (size_t at = (gap + 1) & mask; ring->table[at] != 0; at = (at + 1) & mask) {
+        size_t home = hash_of(requests, &ring->places[ring->table[at] - 1].name);
         if (((at - home) & mask) >= ((at - gap) & mask)) {
-            requests->table[gap] = requests->table[at];
+            ring->table[gap] = ring->table[at];
             gap = at;
         }
     }
-    requests->table[gap] = 0;
+    ring->table[gap] = 0;
 }
+
+static void put(struct sr_requests *requests, uint64_t number, struct sr_request_place place)
+{
+    struct sr_request_ring *ring = &requests->ring;
+    size_t slot = find_slot(requests, ring, &place.name);
+    size_t at = number & (ring->size - 1);
+    sr_check(ring->table[slot] == 0); /* found before, or written once */
+    ring->places[at] = place;
+    ring->table[slot] = (uint32_t)at + 1;
+}
+
+/* The number of @name in @ring, whose numbers begin at @first. UINT64_MAX: it has none. */
+static uint64_t number_in(const struct sr_requests *requests, const struct sr_request_ring *ring,
+                          uint64_t first, const struct sr_request_name *name)
+{
+    uint64_t entry = ring->table[find_slot(requests, ring, name)];
+    return entry == 0 ? UINT64_MAX : first + ((entry - 1 - first) & (ring->size - 1));
+}
+
+/* ---- Growing ---- */
+
+static void grow(struct sr_requests *requests)
+{
+    sr_check(requests->former.size == 0);
+    requests->former = requests->ring;
+    requests->former_first = requests->first;
+    requests->former_end = requests->next;
+    requests->ring = ring_of(2 * requests->former.size);
+}
+
+static void move_some(struct sr_requests *requests)
+{
+    for (int i = 0; i < MOVES && requests->former_end > requests->first; i++) {
+        struct sr_request_place place = *place_of(requests, requests->former_end - 1);
+        put(requests, --requests->former_end, place);
+    }
+}
+
+static void close_former_if_empty(struct sr_requests *requests)
+{
+    if (requests->former.size > 0 && requests->former_end <= requests->first) {
+        close_ring(&requests->former);
+        requests->former_end = 0;
+    }
+}
+
+/* ---- Names ---- */
 
 void sr_request_ring_forget(struct sr_requests *requests)
 {
     sr_check(requests->first < requests->next);
     struct sr_request_place *place = place_of(requests, requests->first);
-    empty_slot(requests, find_slot(requests, &place->name));
+    if (requests->first >= requests->former_end) { /* the former table stays as it is */
+        take_from_table(requests, &place->name);
+    }
     sr_remembered_unref(place->fresh);
     place->fresh = NULL;
     requests->first++;
     if (requests->first_fresh < requests->first) {
         requests->first_fresh = requests->first;
     }
-}
-
-static void put_into_table(struct sr_requests *requests, uint64_t number)
-{
-    const struct sr_request_place *place = place_of(requests, number);
-    size_t slot = find_slot(requests, &place->name);
-    sr_check(requests->table[slot] == 0); /* found before, or written once */
-    requests->table[slot] = (uint32_t)(place - requests->ring) + 1;
-}
-
-static void grow(struct sr_requests *requests)
-{
-    struct sr_requests before = *requests;
-    requests->size *= 2;
-    requests->ring = sr_calloc(requests->size, sizeof(struct sr_request_place));
-    requests->table = sr_calloc(requests->size * 2, sizeof(uint32_t));
-    for (uint64_t number = requests->first; number < requests->next; number++) {
-        *place_of(requests, number) = *place_of(&before, number);
-        put_into_table(requests, number);
-    }
-    sr_free(before.ring);
-    sr_free(before.table);
+    close_former_if_empty(requests);
 }
 
 void sr_request_ring_begin(struct sr_requests *requests, uint64_t first)
@@ -142,30 +183,34 @@ void sr_request_ring_add(struct sr_requests *requests, size_t most,
     while (requests->next - requests->first >= most) {
         sr_request_ring_forget(requests);
     }
-    if (requests->next - requests->first == requests->size) {
+    if (requests->next - requests->first == requests->ring.size) {
         grow(requests);
     }
-    *place_of(requests, requests->next) = (struct sr_request_place){.name = *name, .fresh = fresh};
-    put_into_table(requests, requests->next);
-    requests->next++;
-}
-
-bool sr_request_ring_has(const struct sr_requests *requests, const struct sr_request_name *name)
-{
-    return requests->table[find_slot(requests, name)] != 0;
+    put(requests, requests->next++, (struct sr_request_place){.name = *name, .fresh = fresh});
+    move_some(requests);
+    close_former_if_empty(requests);
 }
 
 bool sr_request_ring_find(const struct sr_requests *requests, const struct sr_request_name *name,
                           uint64_t *ret_number, const struct sr_remembered **ret_fresh)
 {
-    size_t slot = find_slot(requests, name);
-    if (requests->table[slot] == 0) {
+    uint64_t number = number_in(requests, &requests->ring, requests->first, name);
+    if (number == UINT64_MAX && requests->former.size > 0) {
+        number = number_in(requests, &requests->former, requests->former_first, name);
+    }
+    if (number == UINT64_MAX || number < requests->first) {
         return false;
     }
-    size_t place = requests->table[slot] - 1;
-    *ret_number = requests->first + ((place - requests->first) & (requests->size - 1));
-    *ret_fresh = requests->ring[place].fresh;
+    *ret_number = number;
+    *ret_fresh = place_of(requests, number)->fresh;
     return true;
+}
+
+bool sr_request_ring_has(const struct sr_requests *requests, const struct sr_request_name *name)
+{
+    uint64_t number = 0;
+    const struct sr_remembered *fresh = NULL;
+    return sr_request_ring_find(requests, name, &number, &fresh);
 }
 
 void sr_request_ring_drop_durable(struct sr_requests *requests)

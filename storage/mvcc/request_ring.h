@@ -13,14 +13,22 @@ struct sr_request_place {
     struct sr_remembered *fresh; /* NULL: the answer is in LMDB */
 };
 
+struct sr_request_ring {
+    size_t size;                     /* a power of two; the table has twice as much */
+    struct sr_request_place *places; /* number modulo size */
+    uint32_t *table;                 /* place + 1; 0 is empty */
+};
+
 struct sr_requests {
     uint64_t seed[2];
     uint64_t first;       /* oldest number that is remembered */
     uint64_t next;        /* number of the next one; equal to first when nothing is remembered */
     uint64_t first_fresh; /* places before it have no fresh answer */
-    size_t size;          /* of the ring, a power of two; the table has twice as much */
-    struct sr_request_place *ring; /* number modulo size */
-    uint32_t *table;               /* place + 1; 0 is empty */
+    struct sr_request_ring ring;
+    /* The ring before the last growth, while it has numbers. They move over, the newest first. */
+    struct sr_request_ring former;
+    uint64_t former_first; /* `first` at that growth */
+    uint64_t former_end;   /* numbers before it are in the former ring */
 };
 
 /* An empty ring that begins at number 0. */
