@@ -22,7 +22,7 @@
 
 #define PIECE_BYTES ((size_t)1024 * 1024)
 /* A slow removal frees this much, pauses, and goes on: some gigabytes take some seconds. */
-#define STEP_BYTES    ((off_t)16 * 1024 * 1024)
+#define STEP_BYTES    ((off_t)2 * 1024 * 1024)
 #define STEP_PAUSE_NS (10 * 1000 * 1000L)
 
 static int join_path(char out[PATH_MAX], const char *dir, const char *name, struct sr_err *err)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The snapshot is copied on a thread of low priority, at a limited rate. Following the log has
- * neither limit, since it must be faster than the cluster writes.
+ * The snapshot is copied on a thread of low priority, at a limited rate. Following the log must be
+ * faster than the cluster writes, so it takes its pace from that. Both write in small transactions:
+ * a sync of the Raft log waits for all that the disk was given before.
  */
 #include "node/keys/reseal.h"
 
@@ -27,7 +28,8 @@
 #define PATH_BYTES (PATH_MAX + 16)
 #define MS_NS      UINT64_C(1000000)
 /* So many entries are applied at a time. A copy that lacks fewer is close behind. */
-#define SLICE_ENTRIES 64
+#define SLICE_ENTRIES     4
+#define TRANSACTION_BYTES ((size_t)1024 * 1024)
 /* A reader's time is limited. A copy is fast enough to need at most half of it. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
 
@@ -131,6 +133,7 @@ static int copy_snapshot(struct sr_reseal *reseal, const struct sr_store_options
         .member_id = store->member_id,
         .map_bytes = store->map_bytes,
         .disk_reserve_bytes = store->disk_reserve_bytes,
+        .staged_bytes_max = TRANSACTION_BYTES,
         .pace = pace,
         .arg = &copying,
     };
@@ -157,7 +160,7 @@ int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, str
         .must_exist = true,
         .map_bytes = config->storage.map_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
-        .memtable_bytes_max = config->storage.memtable_bytes,
+        .memtable_bytes_max = TRANSACTION_BYTES,
         .index_buffer_entries_max = config->storage.unindexed_entries,
         /* The copy gives up before the node has to refuse writes. */
         .disk_reserve_bytes = 2 * config->storage.disk_reserve_bytes,
@@ -183,9 +186,35 @@ int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, str
 
 /* ---- The log ---- */
 
+/* Where the copy began to catch up, and how long it has rested since. */
+struct following {
+    uint64_t copy_index;
+    uint64_t state_index;
+    uint64_t began_ns;
+    uint64_t rested_ns;
+};
+
+/* At full speed the copy would take processors and disk from the clients. So it rests while it is
+ * more than twice as fast as the state, and has worked for more than an eighth of the time. */
+static void rest(const struct sr_reseal *reseal, struct following *following)
+{
+    uint64_t done = sr_store_applied_index(reseal->copy) - following->copy_index;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    while (done > 2 * (sr_store_applied_index(reseal->store) - following->state_index) &&
+           following->rested_ns < (now_ns - following->began_ns) / 8 * 7 &&
+           sr_clock_sleep(1, reseal->stop)) {
+        uint64_t before_ns = now_ns;
+        now_ns = sr_clock_monotonic_ns();
+        following->rested_ns += now_ns - before_ns;
+    }
+}
+
 int sr_reseal_follow(struct sr_reseal *reseal, struct sr_err *err)
 {
-    uint64_t until_ns = sr_clock_monotonic_ns() + SR_SNAPSHOT_PIN_MS_MAX * MS_NS;
+    struct following following = {.copy_index = sr_store_applied_index(reseal->copy),
+                                  .state_index = sr_store_applied_index(reseal->store),
+                                  .began_ns = sr_clock_monotonic_ns()};
+    uint64_t until_ns = following.began_ns + SR_SNAPSHOT_PIN_MS_MAX * MS_NS;
     while (!atomic_load(reseal->stop)) {
         uint64_t now_ns = sr_clock_monotonic_ns();
         uint64_t applied = sr_store_applied_index(reseal->store);
@@ -208,6 +237,7 @@ int sr_reseal_follow(struct sr_reseal *reseal, struct sr_err *err)
         if (now_ns > until_ns) {
             return sr_err_set(err, SR_TIMEOUT, "clients write faster than the copy can follow");
         }
+        rest(reseal, &following);
     }
     return sr_err_set(err, SR_CLOSED, "the node stops");
 }

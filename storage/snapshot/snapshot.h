@@ -116,8 +116,9 @@ struct sr_snapshot_writer_options {
     uint64_t member_id;
     size_t map_bytes;            /* as in struct sr_store_options */
     uint64_t disk_reserve_bytes; /* likewise: below it, SR_NO_SPACE */
-    size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000, or 4 MiB of them.
+    size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000.
                                   * The index follows after twice as many; 0: the store's default */
+    size_t staged_bytes_max;     /* their bytes, about; 0: 4 MiB */
     sr_snapshot_pace *pace;      /* may be NULL */
     void *arg;
 };

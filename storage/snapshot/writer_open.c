@@ -22,7 +22,8 @@ int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, struct sr_err *
         .map_bytes = options->map_bytes,
         .memtable_entries_max =
             options->staged_entries_max != 0 ? options->staged_entries_max : STAGED_ENTRIES_MAX,
-        .memtable_bytes_max = STAGED_BYTES_MAX,
+        .memtable_bytes_max =
+            options->staged_bytes_max != 0 ? options->staged_bytes_max : STAGED_BYTES_MAX,
         .index_buffer_entries_max = 2 * options->staged_entries_max,
         .disk_reserve_bytes = options->disk_reserve_bytes,
     };
