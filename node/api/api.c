@@ -205,6 +205,7 @@ void sr_service_free(struct sr_service *service)
 struct sr_rpc_handler sr_service_handler(struct sr_service *service)
 {
     return (struct sr_rpc_handler){.on_call = on_call,
+                                   .on_ahead = service_expect_subject,
                                    .is_stream = is_stream,
                                    .on_message = on_message,
                                    .on_half_close = on_half_close,

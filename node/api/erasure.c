@@ -12,6 +12,18 @@
 /* A write runs again only if yet another erasure has overtaken it. */
 #define SEALS_MAX 64
 
+bool service_expect_subject(void *arg, const char *path, struct sr_bytes message)
+{
+    enum { KEY_TAG = 1 << 3 | 2 }; /* of PutRequest. Encoders write it first */
+    struct sr_service *service = arg;
+    struct sr_reader reader = sr_reader_of(message.data, message.size);
+    if (sr_read_u8(&reader) != KEY_TAG || strcmp(path, "/etcdserverpb.KV/Put") != 0) {
+        return false;
+    }
+    return sr_subject_sealer_expect(service->sealer,
+                                    sr_read_bytes(&reader, sr_read_varint(&reader)));
+}
+
 bool service_seal_values(struct sr_service *service, struct service_pending *pending,
                          Strongroom__Command *command)
 {

@@ -13,6 +13,8 @@ void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMe
 void service_erasure_status(struct sr_service *service, struct sr_call *call,
                             ProtobufCMessage *message);
 
+/* As sr_rpc_handler.on_ahead: for a put below a subject, its key is fetched. */
+bool service_expect_subject(void *arg, const char *path, struct sr_bytes message);
 /* Seal the values of @command, which @pending is about to propose. False: the slot is free, and the
  * call has been answered or will run again. */
 bool service_seal_values(struct sr_service *service, struct service_pending *pending,

@@ -123,10 +123,20 @@ static bool is_full_of_answers(const struct rpc_connection *connection)
            (connection->answers_waiting > 0 && rpc_budget_is_full_of_answers(connection->loop));
 }
 
+/* Whether @call waits for the end of the turn. Those behind it do not overtake it. */
+static bool is_put_off(const struct rpc_call *call)
+{
+    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
+    struct sr_bytes message = {call->body.data, call->body.size};
+    return (handler->on_ahead != NULL &&
+            handler->on_ahead(handler->arg, call->call.path, message)) ||
+           call->connection->ready_count > 0;
+}
+
 static void message_complete(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
-    if (is_full_of_answers(connection) || !rpc_budget_may_hand(call)) {
+    if (is_put_off(call) || is_full_of_answers(connection) || !rpc_budget_may_hand(call)) {
         call->state = RPC_CALL_READY;
         connection->ready_count++;
         return;

@@ -32,6 +32,10 @@ struct sr_rpc_page {
 struct sr_rpc_handler {
     /* A complete request: answer now or later (call.h). */
     void (*on_call)(void *arg, struct sr_call *call);
+    /* A first look at the @message of a unary call; it may be compressed, or JSON. True: the
+     * service has asked the processor for memory, so on_call comes at the end of the turn. May be
+     * NULL. */
+    bool (*on_ahead)(void *arg, const char *path, struct sr_bytes message);
     /* Whether the clients of @path may send several messages. Then on_call gets the first one, and
      * on_message each further one. NULL: no path is such. */
     bool (*is_stream)(void *arg, const char *path);

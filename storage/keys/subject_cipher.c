@@ -106,6 +106,15 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
     return subject;
 }
 
+void sr_subject_expect(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
+{
+    struct sr_subject subject = sr_subject_named(cipher, prefix);
+    pthread_rwlock_rdlock(&cipher->table->lock);
+    sr_subject_index_fetch(cipher->table, subject.id, cipher->expected.id);
+    pthread_rwlock_unlock(&cipher->table->lock);
+    cipher->expected = subject;
+}
+
 bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                      struct sr_bytes value, uint8_t *out)
 {

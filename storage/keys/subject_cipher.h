@@ -31,6 +31,10 @@ size_t sr_subject_size_in(struct sr_bytes sealed);
 struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_bytes name,
                                 struct sr_bytes sealed);
 
+/* A value of the subject @prefix will be sealed soon: have the processor fetch its key. That takes
+ * two dependent reads of memory. Each call begins the first for its subject, and the second for the
+ * one before. */
+void sr_subject_expect(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
 /* Seal @value of the record @name, whose first @subject_size bytes are its subject. @out takes
  * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key has a row already. */
 bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,

@@ -25,14 +25,23 @@ struct sr_subject_row {
 #define BLOCK_ROWS (SR_HUGE_BYTES / sizeof(struct sr_subject_row))
 #define BLOCKS_MAX (SR_SUBJECTS_MAX / BLOCK_ROWS + 1)
 
+/* A hash table of the newest row of each subject. */
+struct sr_subject_index {
+    uint32_t *slots; /* 0: free. Otherwise some bits of the id, and 1 + the number of the row */
+    unsigned bits;   /* there are 2^bits slots */
+};
+
 struct sr_subjects {
+    /* The changing thread's own: the next index, and how many rows it has so far. */
+    struct sr_subject_index larger;
+    uint32_t larger_rows;
+
     /* Guards all that follows. A cipher holds it for reading while it works with a key. */
     pthread_rwlock_t lock;
     struct sr_subjects_point point;
     uint32_t living;
     struct sr_subject_row *blocks[BLOCKS_MAX];
-    uint32_t *slots; /* hash table: 1 + the number of a subject's newest row; 0: free */
-    unsigned slot_bits;
+    struct sr_subject_index index;
     uint64_t multiplier;                 /* random, so that nobody can choose ids that collide */
     uint8_t (*epoch_keys)[SR_KEY_BYTES]; /* from oldest_epoch to point.epoch */
     size_t epoch_capacity;
@@ -48,8 +57,30 @@ struct sr_subject_cipher {
     struct sr_digest *digest;
     struct sr_gcm *gcm; /* keeps the last key that it was given */
     uint32_t as_of;
-    uint8_t nonce[12]; /* counts from a random start */
+    struct sr_subject expected; /* the last one of sr_subject_expect */
+    uint8_t nonce[12];          /* counts from a random start */
 };
+
+static inline struct sr_subject_row *sr_subjects_row(const struct sr_subjects *table,
+                                                     uint32_t number)
+{
+    return &table->blocks[number / BLOCK_ROWS][number % BLOCK_ROWS];
+}
+
+/* subject_index.c */
+struct sr_subject_index sr_subject_index_new(unsigned bits);
+void sr_subject_index_free(struct sr_subject_index index); /* zeros are fine */
+size_t sr_subject_index_bytes(struct sr_subject_index index);
+/* With the lock, or on the changing thread: 1 + the number of the newest row of @id; 0: none. */
+uint32_t sr_subject_index_find(const struct sr_subjects *table, const uint8_t *id);
+/* With the lock: have the processor fetch the slot of @id, and the row of @earlier_id. */
+void sr_subject_index_fetch(const struct sr_subjects *table, const uint8_t *id,
+                            const uint8_t *earlier_id);
+/* The changing thread, without the lock, before each new row. */
+void sr_subject_index_make_room(struct sr_subjects *table);
+/* Make the row @number the newest of its subject. For table->index, with the lock for writing. */
+void sr_subject_index_set(const struct sr_subjects *table, struct sr_subject_index index,
+                          uint32_t number);
 
 /* With the lock: as sr_subjects_find. */
 enum sr_subject_state sr_subjects_look(const struct sr_subjects *table,

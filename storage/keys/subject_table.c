@@ -1,23 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Rows lie in blocks that never move, so that no copy of a key is left behind. A hash table with
- * linear probing finds them, and is at most half full.
+ * Rows lie in blocks that never move, so that no copy of a key is left behind. subject_index.c
+ * finds them.
  */
 #include "storage/keys/subject_table.h"
 
 #include <string.h>
-#include <sys/mman.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
 #include "storage/keys/seal.h"
 #include "storage/keys/subject_impl.h"
-
-static size_t slot_bytes(const struct sr_subjects *table)
-{
-    return sizeof(*table->slots) << table->slot_bits;
-}
 
 struct sr_subjects *sr_subjects_new(void)
 {
@@ -30,8 +24,7 @@ struct sr_subjects *sr_subjects_new(void)
     sr_list_init(&table->ciphers);
     sr_random_bytes(&table->multiplier, sizeof(table->multiplier));
     table->multiplier |= 1;
-    table->slot_bits = 4;
-    table->slots = sr_huge_map(slot_bytes(table));
+    table->index = sr_subject_index_new(4);
     return table;
 }
 
@@ -46,33 +39,18 @@ void sr_subjects_free(struct sr_subjects *table)
     }
     sr_secret_free(table->epoch_keys, table->epoch_capacity * SR_KEY_BYTES);
     sr_buf_close(&table->doomed);
-    munmap(table->slots, slot_bytes(table));
+    sr_subject_index_free(table->index);
+    sr_subject_index_free(table->larger);
     pthread_rwlock_destroy(&table->lock);
     sr_free(table);
 }
 
 /* ---- Finding ---- */
 
-static struct sr_subject_row *row_at(const struct sr_subjects *table, uint32_t number)
-{
-    return &table->blocks[number / BLOCK_ROWS][number % BLOCK_ROWS];
-}
-
-/* The slot of @id, or the free one where it belongs. */
-static uint32_t *slot_of(const struct sr_subjects *table, const uint8_t *id)
-{
-    size_t at = sr_get_u64(id) * table->multiplier >> (64 - table->slot_bits);
-    while (table->slots[at] != 0 &&
-           memcmp(row_at(table, table->slots[at] - 1)->subject.id, id, SR_SUBJECT_ID_BYTES) != 0) {
-        at = (at + 1) & (((size_t)1 << table->slot_bits) - 1);
-    }
-    return &table->slots[at];
-}
-
 static struct sr_subject_row *row_of(const struct sr_subjects *table, const uint8_t *id)
 {
-    uint32_t slot = *slot_of(table, id);
-    return slot == 0 ? NULL : row_at(table, slot - 1);
+    uint32_t place = sr_subject_index_find(table, id);
+    return place == 0 ? NULL : sr_subjects_row(table, place - 1);
 }
 
 static uint8_t *epoch_key(const struct sr_subjects *table, uint32_t epoch)
@@ -112,7 +90,8 @@ bool sr_subjects_look_back(const struct sr_subjects *table, const struct sr_subj
                            uint32_t as_of, uint8_t *ret_key)
 {
     for (size_t at = table->doomed.size; at > 0; at -= 4) {
-        const struct sr_subject_row *row = row_at(table, sr_get_u32(table->doomed.data + at - 4));
+        const struct sr_subject_row *row =
+            sr_subjects_row(table, sr_get_u32(table->doomed.data + at - 4));
         if (row->erased <= as_of) {
             break;
         }
@@ -140,40 +119,19 @@ struct sr_subjects_point sr_subjects_point(const struct sr_subjects *table)
     return table->point;
 }
 
-/* Double the hash table. Readers use the old one meanwhile. */
-static void grow(struct sr_subjects *table)
-{
-    struct sr_subjects larger = {.slot_bits = table->slot_bits + 1,
-                                 .multiplier = table->multiplier};
-    memcpy(larger.blocks, table->blocks, sizeof(larger.blocks));
-    larger.slots = sr_huge_map(slot_bytes(&larger));
-    for (uint32_t i = 0; i < table->point.rows; i++) {
-        *slot_of(&larger, row_at(table, i)->subject.id) = i + 1;
-    }
-    uint32_t *old = table->slots;
-    pthread_rwlock_wrlock(&table->lock);
-    table->slots = larger.slots;
-    table->slot_bits = larger.slot_bits;
-    pthread_rwlock_unlock(&table->lock);
-    munmap(old, slot_bytes(table) / 2);
-}
-
 /* Move @row into the table, and wipe it. False: the table is full. */
 static bool append(struct sr_subjects *table, struct sr_subject_row *row)
 {
     uint32_t number = table->point.rows;
     if (number < SR_SUBJECTS_MAX) {
-        if (number >> (table->slot_bits - 1) != 0) {
-            grow(table);
-        }
+        sr_subject_index_make_room(table);
         if (number % BLOCK_ROWS == 0) {
             table->blocks[number / BLOCK_ROWS] = sr_secret_alloc(SR_HUGE_BYTES);
         }
-        uint32_t *slot = slot_of(table, row->subject.id);
-        row->follows = *slot != 0;
-        *row_at(table, number) = *row;
+        row->follows = row_of(table, row->subject.id) != NULL;
+        *sr_subjects_row(table, number) = *row;
         pthread_rwlock_wrlock(&table->lock);
-        *slot = ++table->point.rows;
+        sr_subject_index_set(table, table->index, table->point.rows++);
         table->living += row->erased == 0;
         pthread_rwlock_unlock(&table->lock);
     }
@@ -244,7 +202,7 @@ bool sr_subjects_erase(struct sr_subjects *table, const uint8_t id[SR_SUBJECT_ID
     if (row != NULL && row->erased == 0) {
         row->erased = table->point.epoch;
         table->living--;
-        sr_buf_append_u32(&table->doomed, *slot_of(table, id) - 1);
+        sr_buf_append_u32(&table->doomed, sr_subject_index_find(table, id) - 1);
     }
     pthread_rwlock_unlock(&table->lock);
     return had_key;
@@ -259,7 +217,7 @@ void sr_subjects_destroy(struct sr_subjects *table, uint32_t epoch)
     sr_secret_wipe(table->epoch_keys + kept, (table->epoch_capacity - kept) * SR_KEY_BYTES);
     table->oldest_epoch = epoch;
     while (table->doomed.size > 0) {
-        struct sr_subject_row *row = row_at(table, sr_get_u32(table->doomed.data));
+        struct sr_subject_row *row = sr_subjects_row(table, sr_get_u32(table->doomed.data));
         if (row->erased > epoch) {
             break;
         }
@@ -300,7 +258,7 @@ int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, 
         sr_buf_append(out, epoch_key(table, point.epoch), SR_KEY_BYTES);
     }
     for (uint32_t i = first; has_keys && i < end; i++) {
-        pack_row(row_at(table, i), point.epoch, out);
+        pack_row(sr_subjects_row(table, i), point.epoch, out);
     }
     pthread_rwlock_unlock(&table->lock);
     return has_keys ? SR_OK
@@ -365,7 +323,7 @@ void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint
 {
     pthread_rwlock_rdlock(&table->lock);
     *ret_subjects = table->living;
-    *ret_bytes =
-        (table->point.rows + BLOCK_ROWS - 1) / BLOCK_ROWS * SR_HUGE_BYTES + slot_bytes(table);
+    *ret_bytes = (table->point.rows + BLOCK_ROWS - 1) / BLOCK_ROWS * SR_HUGE_BYTES +
+                 sr_subject_index_bytes(table->index);
     pthread_rwlock_unlock(&table->lock);
 }

@@ -91,6 +91,16 @@ void sr_subject_sealer_free(struct sr_subject_sealer *sealer)
     }
 }
 
+bool sr_subject_sealer_expect(struct sr_subject_sealer *sealer, struct sr_bytes key)
+{
+    size_t size =
+        sealer->cipher == NULL ? 0 : sr_subject_patterns_match(&sealer->patterns, key, UINT32_MAX);
+    if (size > 0) {
+        sr_subject_expect(sealer->cipher, (struct sr_bytes){key.data, size});
+    }
+    return size > 0;
+}
+
 static bool is_configured(const struct sr_subject_sealer *sealer, struct sr_bytes key)
 {
     for (size_t i = 0; key.size <= SR_KEY_BYTES_MAX && i < sealer->configured_count; i++) {

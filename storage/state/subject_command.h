@@ -21,6 +21,8 @@ struct sr_subject_sealer;
 
 struct sr_subject_sealer *sr_subject_sealer_new(struct sr_store *store);
 void sr_subject_sealer_free(struct sr_subject_sealer *sealer); /* before its store; NULL is fine */
+/* A value of @key will be sealed soon. False: it has no subject, as far as @sealer knows. */
+bool sr_subject_sealer_expect(struct sr_subject_sealer *sealer, struct sr_bytes key);
 /* Seal the values of @command, which is complete otherwise. They are valid until the next call.
  * SUBJECTS_UNKNOWN: a key matches one of the @count patterns in @configured, but none of the
  * cluster's. REQUEST_TOO_LARGE: the command was so before. TOO_MANY_REQUESTS: memory is short. */
