@@ -21,7 +21,7 @@
 #include "base/file.h"
 
 #define PIECE_BYTES ((size_t)1024 * 1024)
-/* A slow removal frees this much, pauses, and goes on: some gigabytes take some seconds. */
+/* A slow removal frees this much, pauses, and goes on: a gigabyte takes five seconds. */
 #define STEP_BYTES    ((off_t)2 * 1024 * 1024)
 #define STEP_PAUSE_NS (10 * 1000 * 1000L)
 

@@ -19,10 +19,9 @@ struct rpc_connection;
  *      └────────┴─────────┴── refused or expired ─►┘
  */
 enum rpc_call_state {
-    RPC_CALL_HEADERS, /* its header block is arriving */
-    RPC_CALL_BODY,    /* its message is arriving */
-    RPC_CALL_READY, /* complete; waits for other answers to leave, for memory, or for the turn's end
-                     */
+    RPC_CALL_HEADERS,  /* its header block is arriving */
+    RPC_CALL_BODY,     /* its message is arriving */
+    RPC_CALL_READY,    /* complete; waits for answers to leave, for memory, or for the turn's end */
     RPC_CALL_HANDED,   /* the service has it */
     RPC_CALL_ANSWERED, /* its answer is complete; nghttp2 may still be sending it */
 };
