@@ -30,6 +30,7 @@ static void on_call(void *arg, struct sr_call *call)
     assert_true(answer_size > 0);
     memset(sr_buf_extend(&reply, answer_size), 0, answer_size);
     sr_call_reply(call, &reply);
+    sr_buf_close(&reply);
 }
 
 static void on_mail(void *arg, struct sr_mail *list)
