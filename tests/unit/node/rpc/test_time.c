@@ -73,6 +73,7 @@ static int teardown(void **state)
     fake_stream.events->on_close(fake_stream.arg, &fake_stream, &reason);
     sr_buf_close(&fake_stream.out);
     rpc_loop_close(loop);
+    rpc_metrics_close(&rpc.metrics);
     return 0;
 }
 
