@@ -277,6 +277,9 @@ void sr_consensus_record_heard(struct sr_consensus *consensus, uint64_t member,
 {
     struct sr_consensus_record *record = &consensus->record;
     bool is_news = false;
+    if (from != NULL && from->epoch < record->epoch) {
+        sr_consensus_record_tell(consensus, member); /* its old record may lack the leader */
+    }
     if (from == NULL || from->n_members > SR_MEMBERS_MAX || consensus->peers == NULL ||
         from->epoch <= record->epoch) {
         return;
@@ -342,7 +345,11 @@ void sr_consensus_record_sync(struct sr_consensus *consensus)
     }
     if (consensus->record.leaving_count > 0 ||
         consensus->record.gone_count < consensus->record.removed_count) {
+        size_t before = consensus->record.link_count;
         release_links(consensus);
+        if (consensus->record.link_count < before) {
+            tell_all(consensus); /* whoever has a newer record answers with it */
+        }
     }
     end_if_removed(consensus);
 }

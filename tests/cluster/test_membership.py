@@ -99,6 +99,21 @@ def test_a_place_that_nobody_has_taken_keeps_nobody_away(settled):
     cluster.still_serves()
 
 
+def test_a_new_member_catches_up_with_a_leader_that_is_no_founder(settled):
+    """It applies the first record, which lacks the leader, long before it gets the one that has it."""
+    cluster = settled
+    for _ in range(40):
+        cluster.etcdctl("put", "large", stdin="x" * 1000000)
+    for name, zone in (("n4", "a"), ("n5", "b")):
+        node = cluster.new_node(name, zone, cluster.dir / f"token-{name}")
+        add(cluster, node, "--token-file", cluster.dir / f"token-{name}")
+        node.start()
+        cluster.strongroom("member", "wait", name)
+        cluster.wait_ready()
+        cluster.strongroom("move-leader", name)
+    cluster.still_serves()
+
+
 def test_a_new_voter_learns_first(settled):
     """Without --learner it becomes a voter by itself; until it is there nobody waits for it."""
     cluster = settled

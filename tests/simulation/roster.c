@@ -202,13 +202,14 @@ static void hear(const struct member *from, struct member *to)
     sr_core_set_learned(to->core, ids, count);
 }
 
-/* To all that it has links to. */
-static void tell_all(const struct member *member)
+/* To all that it has links to. They answer with their record, if that is newer. */
+static void tell_all(struct member *member)
 {
     struct world *world = member->world;
     for (size_t i = 0; i < world->count; i++) {
         if (i != member->at && world->members[i].alive && world->network.links[member->at][i].up) {
             hear(member, &world->members[i]);
+            hear(&world->members[i], member);
         }
     }
 }
