@@ -221,6 +221,7 @@ def test_rebuild_where_a_disk_is_mounted(cluster):
         assert cluster.members(others)["members"][node.name]["id"] != member["id"]
         node.start()
         cluster.strongroom("member", "wait", node.name, nodes=others)
+        cluster.wait_ready()  # it applies its own promotion a moment later
         cluster.still_serves()
     finally:
         cluster.close()
