@@ -226,6 +226,7 @@ def test_one_claim_does_not_wait_for_another(patient):
     cluster.wait_ready()
     node.start()
     cluster.strongroom("member", "wait", node.name)
+    cluster.wait_ready()  # it applies its own promotion a moment later
     cluster.still_serves()
 
 
