@@ -76,7 +76,13 @@ static struct sr_bytes copy_of(const void *data, size_t size)
     return (struct sr_bytes){memcpy(commands_alloc(size), data, size), size};
 }
 
-/* Change @rows at @at, which is neither the first nor, for a swap, the last. Empty: it is gone. */
+/* The first round of each kind takes the first block. A swap needs a later one. */
+static size_t place_of(unsigned round, enum kind kind)
+{
+    return round < KINDS ? 0 : draw(BLOCKS - (kind == SWAP));
+}
+
+/* Change @rows at @at. Empty: it is gone. The first has none before it, and gets a later one. */
 static void harm(struct sr_bytes *rows, enum kind kind, size_t at)
 {
     struct sr_bytes row = rows[at];
@@ -91,8 +97,10 @@ static void harm(struct sr_bytes *rows, enum kind kind, size_t at)
         size_t other = at + 1 + draw(BLOCKS - at - 1);
         rows[at] = rows[other];
         rows[other] = row;
+    } else if (kind == DROP) {
+        rows[at] = (struct sr_bytes){0};
     } else {
-        rows[at] = kind == DROP ? (struct sr_bytes){0} : rows[draw(at)];
+        rows[at] = rows[at > 0 ? draw(at) : 1 + draw(BLOCKS - 1)];
     }
 }
 
@@ -107,7 +115,7 @@ static void add_forged(void *draft, const struct sr_audit_entry *entry)
 static struct sr_audit_link fork_at(struct sr_bytes *rows, size_t at)
 {
     struct sr_audit_draft draft = {0};
-    struct sr_audit_link head = blocks[at - 1].end;
+    struct sr_audit_link head = at > 0 ? blocks[at - 1].end : (struct sr_audit_link){0};
     for (; at < BLOCKS; at++) {
         assert_int_equal(sr_audit_block_each(&blocks[at], add_forged, &draft, NULL), SR_OK);
         struct sr_audit_block block = sr_audit_draft_end(&draft, &head);
@@ -193,7 +201,7 @@ static void each_change_of_an_export_is_found(void **state)
     fixture_ok(verify(&proof, rows, TRUE_HEAD, &err), &err);
     for (unsigned i = 0; i < rounds(); i++) {
         enum kind kind = i % KINDS;
-        size_t at = 1 + draw(BLOCKS - 1 - (kind == SWAP));
+        size_t at = place_of(i, kind);
         take_rows(rows);
         if (kind != FORK) {
             harm(rows, kind, at);
@@ -282,7 +290,7 @@ static void each_change_at_rest_is_found(void **state)
     assert_int_equal(mdb_env_set_flags(store->lmdb.env, MDB_NOSYNC, 1), 0);
     for (unsigned i = 0; i < rounds(); i++) {
         enum kind kind = i % KINDS;
-        size_t at = 1 + draw(BLOCKS - 1 - (kind == SWAP));
+        size_t at = place_of(i, kind);
         take_rows(rows);
         if (kind != FORK) {
             assert_found(scrub_with(store, rows, kind, at, &err), &err, blocks[at].first);
