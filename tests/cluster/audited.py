@@ -15,10 +15,12 @@ from cluster import wait_for
 from command import told
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+READS = "person/"  # reads of these keys are audited
+
 
 def configure(nodes, **section):
     for node in nodes:
-        node.audit = {"enabled": True, "reads": ["person/"], **section}
+        node.audit = {"enabled": True, "reads": [READS], **section}
         node.write_config()
 
 

@@ -31,11 +31,13 @@ class RecordedLoad:
 
     def __init__(self, cluster, name="h", clients=16, keys=8, call_timeout_s=2.0, seed=0,
                  kinds=((GET, 38), (PUT, 24), (CAS, 24), (DELETE, 5), (LOCAL_GET, 9)),
-                 lie=False):
-        """lie: take serializable answers for linearizable ones, which they are not."""
+                 lie=False, prefixes=("",)):
+        """lie: take serializable answers for linearizable ones, which they are not.
+        prefixes: keys get them in turn, before the name."""
         self.history = History()
         self.lie = lie
         self.name = name
+        self.prefixes = prefixes
         self.call_timeout_s = call_timeout_s
         self.kinds, self.weights = zip(*kinds)
         self.stopping = threading.Event()
@@ -65,9 +67,12 @@ class RecordedLoad:
                 channel.close()
         assert self.broken == [], self.broken
 
+    def _key_name(self, number):
+        return f"{self.prefixes[number % len(self.prefixes)]}{self.name}/{number}"
+
     def _fresh(self):
         self.made += 1
-        return _Key(f"{self.name}/{self.made}")
+        return _Key(self._key_name(self.made))
 
     def _pick(self, chooser):
         with self.lock:
@@ -173,7 +178,7 @@ class RecordedLoad:
         with node.channel() as channel:
             stub = rpc_pb2_grpc.KVStub(channel)
             for number in range(1, self.made + 1):
-                wait_for(lambda key=f"{self.name}/{number}": self._read(stub, node, key),
+                wait_for(lambda key=self._key_name(number): self._read(stub, node, key),
                          f"{node.name} to answer")
 
     def _read(self, stub, node, key):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A concurrent workload while everything goes wrong, judged for linearizability.
+On three nodes the audit is on, and its log is judged, too.
 
   STRONGROOM_CHAOS_MINUTES=N   how long, instead of 45 seconds (an hour with --soak)
   STRONGROOM_SEED=N            the same faults in the same order
@@ -8,11 +9,14 @@
 The history of a run that fails is kept in build/histories.
 """
 
+import json
 import os
 import random
 import time
 
+import audited
 import faults
+import owed
 import pytest
 from cluster import ROOT, Cluster
 from linearizability.check import check
@@ -50,11 +54,13 @@ def seed_of_run():
 class Place:
     """A cluster on a network of its own, with clocks and disks that can be hurt."""
 
-    def __init__(self, directory, zones):
+    def __init__(self, directory, zones, audit):
         self.network = Network(zones)
         self.disks = None
         try:
             self.cluster = Cluster(directory, zones=zones, network=self.network, storage=SMALL)
+            if audit:
+                audited.configure(self.cluster.nodes)
             faults.give_clocks(self.cluster)
             self._give_disks()
         except BaseException:
@@ -82,15 +88,24 @@ class Place:
 def make_place(tmp_path):
     places = []
 
-    def make(zones):
-        places.append(Place(tmp_path, zones))
+    def make(zones, audit=False):
+        places.append(Place(tmp_path, zones, audit))
         make.nodes += places[-1].cluster.nodes
         places[-1].cluster.start()
+        if audit:
+            audited.wait_on(places[-1].cluster)
         return places[-1].cluster
     make.nodes = []  # whose logs belong to a failure
     yield make
     for place in places:
         place.close()
+
+
+def keep(name, ops):
+    path = ROOT / "build" / "histories" / f"{name}-{int(time.time())}.jsonl"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    History(ops).save(path)
+    return path
 
 
 def judge(name, ops, record_property):
@@ -99,10 +114,24 @@ def judge(name, ops, record_property):
     print(verdict.summary())
     record_property("figures", verdict.summary())
     if not verdict.good:
-        path = ROOT / "build" / "histories" / f"{name}-{int(time.time())}.jsonl"
-        path.parent.mkdir(parents=True, exist_ok=True)
-        History(ops).save(path)
-        pytest.fail(f"{verdict.text()}\nall of it: {path}")
+        pytest.fail(f"{verdict.text()}\nall of it: {keep(name, ops)}")
+
+
+def judge_audit(cluster, load, record_property):
+    """One node has the entries that the calls are owed, and all nodes have that chain."""
+    ops, begun = load.history.ops, time.monotonic()
+    entries = [entry for prefix in load.prefixes
+               for entry in audited.search(cluster, "--prefix", f"{prefix}{load.name}/")
+               if "key" in entry["keys"][0]]  # wait_equal() reads everything, from a key that is no text
+    if wrong := owed.faults_of(ops, entries, audited.READS):
+        path = keep(load.name, ops)
+        path.with_suffix(".audit").write_text("".join(json.dumps(entry) + "\n" for entry in entries))
+        pytest.fail("\n".join([f"{len(wrong)} faults in the audit log:", *wrong[:20], f"all of it: {path}"]))
+    last = max(entry["entry"] for entry in entries)
+    assert [copy["last"] >= last for copy in audited.verify(cluster)] == [True] * len(cluster.nodes)
+    figures = f"{owed.summary(ops, entries, audited.READS)}; judged in {time.monotonic() - begun:.1f} s"
+    print(figures)
+    record_property("figures", figures)
 
 
 def shuffled_forever(chooser, items):
@@ -131,7 +160,10 @@ def one_fault(cluster, load, chooser, fault, begun):
 def chaos(cluster, chooser, order, name, seconds, record_property):
     """One round; returns how many faults there were of which kind."""
     counts, begun = {}, time.monotonic()
-    with RecordedLoad(cluster, name, seed=chooser.random()) as load:
+    audit = cluster.nodes[0].audit is not None
+    # An audited read goes through the Raft log. Half of the keys stay for the usual way.
+    prefixes = ("", audited.READS) if audit else ("",)
+    with RecordedLoad(cluster, name, seed=chooser.random(), prefixes=prefixes) as load:
         load.wait_writes(1)
         while time.monotonic() - begun < seconds:
             fault = next(order)
@@ -142,6 +174,8 @@ def chaos(cluster, chooser, order, name, seconds, record_property):
         load.read_all(node)
     wait_equal(cluster.nodes)
     judge(name, load.history.ops, record_property)
+    if audit:
+        judge_audit(cluster, load, record_property)
     return counts
 
 
@@ -186,7 +220,7 @@ def test_what_is_not_linearizable_is_found(make_place):
 @needs_network
 def test_three_nodes_in_three_zones(make_place, record_property):
     """Zones of one node: to part the leader's is to part the leader alone."""
-    run_chaos(make_place("abc"), "three", MINUTES * 60 * 2 / 3, record_property)
+    run_chaos(make_place("abc", audit=True), "three", MINUTES * 60 * 2 / 3, record_property)
 
 
 @needs_network
