@@ -14,6 +14,7 @@ import pytest
 from audited import configure, search, status, verify, wait_on
 from cluster import PATIENCE_S, Cluster, wait_for
 from command import Command, told
+from evidence import Page
 from search import in_directory
 
 
@@ -134,6 +135,7 @@ def test_logins_and_refusals(audited, tmp_path):
 
 def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
     audited.pki.client("flood")
+    Page(audited).lacks("logins", "only counted")
     for client, count in (("flood", 400), ("app", 1), ("app", 1)):
         with audited.channel(audited.nodes[0].client_port, client) as channel:
             for _ in range(count):
@@ -155,6 +157,9 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
         return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
     wait_for(lambda: recorded + left_out() == 400, "the count of the others")
     assert len(search(audited, "--user", "app", "--operation", "delete_range", "--refused")) == 2
+    page = Page(audited)
+    page.says("logins", "attention", "Some refusals were only counted.")
+    assert page["Refusals that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 
 def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):

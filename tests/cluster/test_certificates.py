@@ -11,6 +11,7 @@ import grpc
 import pytest
 from cluster import STRONGROOM, Cluster, wait_for
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+from evidence import Page
 from runbook import Runbook
 from test_disk_full import admin
 
@@ -78,6 +79,13 @@ def test_certificates_that_end_soon_are_told(dated):
     wait_for(lambda: "the certificate of the peer port ends in 19 days" in node.log(), "a warning")
     assert "the certificate of the client port ends in 19 days" in dated.strongroom("status").stdout
     assert any("peer port" in warning for warning in dated.members()["warnings"])
+    dated.go_to(GOOD_FOR - 14.1)
+    assert Page(dated, env=node.environment).answers["tls"]["verdict"] == "ok"  # by the node's clock
+    dated.go_to(GOOD_FOR - 13.9)
+    evidence = Page(dated, env=node.environment)
+    assert evidence.verdicts("tls", "has less than 14 days left") == ["attention"] * 3  # not the CA
+    for one in dated.nodes:
+        evidence.says("tls", "attention", f"CN={one.name}")
 
 
 def test_new_certificates_are_taken_without_a_restart(dated):

@@ -9,6 +9,7 @@ import subprocess
 import pytest
 from cluster import ROOT, STRONGROOM, wait_for
 from command import findings
+from evidence import Page, wait_page
 from test_offsite import DAY_MS, Shipping
 
 
@@ -133,10 +134,45 @@ def test_a_flipped_bit_is_found_and_published(drilling):
     wait_for(lambda: 'strongroom_offsite_last_drill_good{target="far"} 0\n'
              in there.page(node, "metrics"), "the metric that wakes somebody up")
     assert not there.told(node)["drill"]["good"]
+    page = Page(cluster, nodes=[node])
+    page.says("restores", "attention", f"The last restore test at far failed: {bad['drill_failure']}")
+    page.says("restores", "attention", "No restore from far was proven")
     cluster.strongroom("snapshot", "now")
     good = wait_for(lambda: (found := there.list()[-1])["proven"] and found, "a good one",
                     timeout=120)
     assert good["sequence"] > bad["sequence"]
+    wait_for(lambda: Page(cluster).answers["restores"]["verdict"] == "ok", "the page to forget the failure")
+
+
+def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling):
+    there = drilling(drill=False, claim_timeout_ms=1000)
+    cluster = there.cluster
+    del cluster.nodes[1:]
+    there.configure()
+    cluster.start()
+    there.wait_snapshots(1)
+    Page(cluster).says("restores", "attention", "No restore from far was proven")
+
+    def look_again():  # it looks at its target when it starts, and later only now and then
+        assert cluster.nodes[0].stop() == 0
+        cluster.start()
+    there.drill()
+    look_again()
+    assert there.wait_drilled()["proven"] and Page(cluster).answers["restores"]["verdict"] == "ok"
+    [proven] = there.target.glob("*/snapshots/*.sra")
+
+    cluster.strongroom("snapshot", "now")
+    there.flip()
+    there.drill(code=1)
+    look_again()
+    page = wait_page(cluster, "restores", "failed")
+    page.says("restores", "attention", "The last restore test at far failed")
+    page.lacks("restores", "No restore")
+    page.lacks("restores", "missing")
+
+    proven.unlink()
+    look_again()
+    wait_page(cluster, "restores", "missing").says("restores", "attention", "The proven backup is missing at far.")
 
 
 def test_a_machine_with_nothing_but_the_recovery_key(drilling):

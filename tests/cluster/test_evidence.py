@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each line of the evidence page, against the thing that it speaks of.
 
-The tests share one cluster and one page. The last ones change the cluster.
+The tests share one cluster and one page. The last ones change the cluster. Other findings are
+checked where their state is made anyway: see who imports evidence.py.
 """
 
 import datetime
@@ -17,11 +18,13 @@ import time
 
 import audited
 import erasing
+import messages
 import pytest
 import search
-from cluster import PATIENCE_S, STRONGROOM, wait_for
+from cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
 from command import told
 from cryptography import x509
+from evidence import Page, page_in, wait_page
 from settings import reload
 from test_restore import Shipped
 
@@ -31,23 +34,6 @@ VALUE = "a diagnosis that nobody may see"
 
 def seconds(text):
     return datetime.datetime.fromisoformat(text).timestamp()
-
-
-class Page:
-    def __init__(self, cluster, *words, **options):
-        done = cluster.strongroom("evidence", "--json", *words, check=False, **options)
-        assert done.stdout, done.stderr
-        self.code = done.returncode
-        self.report = json.loads(done.stdout)
-        self.answers = {answer["id"]: answer for answer in self.report["answers"]}
-        self.tables = {table["title"]: table for answer in self.answers.values() for table in answer["tables"]}
-
-    def __getitem__(self, title):
-        return self.tables[title]["rows"]
-
-    def says(self, question, verdict, text):
-        answer = self.answers[question]
-        assert answer["verdict"] == verdict and text in str(answer["findings"]), answer["findings"]
 
 
 def add_users(cluster):
@@ -108,6 +94,25 @@ def page(there):
     return wait_for(healthy, "a page on which all members are up")
 
 
+def test_a_healthy_cluster_has_these_findings_and_no_other(there, page):
+    expected = [("encryption", "ok", "Without the keys below, yes."),
+                *(("encryption", "attention", f"The master key of {node.name} is on its machine.") for node in there.nodes),
+                ("log", "ok", "The chain is whole since"), ("record", "ok", f"Reads and writes of {RECORD} are recorded."),
+                ("restores", "ok", "In a test, the cluster fetches a backup"), ("access", "ok", "Authentication is on.")]
+    found = [(question, one["verdict"], one["text"]) for question, answer in page.answers.items() for one in answer["findings"]]
+    assert len(found) == len(expected), found
+    assert [(*one[:2], one[2][:len(start)]) for one, (*_, start) in zip(found, expected)] == expected
+
+
+def test_proofs_and_keys_grow_old(there, page):
+    assert page_in(6.9, there.cluster).answers["restores"]["verdict"] == "ok"
+    page_in(7.1, there.cluster).says("restores", "attention", "No restore from far was proven in the last 7 days.")
+    due = {row["member"]: (seconds(row["due"]) - time.time()) / 86400 for row in page["Keys"] if row["key"] == "data"}
+    name = min(due, key=due.get)
+    page_in(due[name] - 0.1, there.cluster).lacks("keys", f"The data key of {name}")
+    page_in(due[name] + 0.1, there.cluster).says("keys", "attention", f"The data key of {name} is overdue.")
+
+
 def test_disks_and_backups_need_the_keys_that_it_names(there, page):
     assert int(page.report["cluster"], 16) == there.nodes[0].status().header.cluster_id
     assert not search.in_directory(there.path, {"value": VALUE.encode(), "name": b"unheard-of"})
@@ -142,6 +147,7 @@ def test_who_touched_and_who_failed(there, page):
     assert "put" not in [row["operation"] for row in Page(there.cluster, "--record", RECORD, "--since", since)["Calls"]]
     wider = Page(there.cluster, "--prefix", "ward/", "--since", "2001-01-01T00:00:00Z")
     wider.says("record", "attention", "who read it is not known")
+    wider.lacks("record", "are recorded")
     wider.says("logins", "unknown", "says nothing of the time before")
 
 
@@ -180,6 +186,10 @@ def test_users_can_do_what_it_says(there, page):
     hers = Page(there.cluster, "--user", "ann", env={"STRONGROOM_PASSWORD": "right"})
     for question in ("encryption", "log", "keys", "logins", "access", "tls", "erasure"):
         assert hers.answers[question]["verdict"] == "unknown"
+    hers.says("log", "unknown", "The audit log was not read")
+    hers.lacks("log", "is whole")
+    hers.says("access", "unknown", "The cluster did not tell")
+    hers.lacks("access", "Authentication is")
 
 
 def test_ports_speak_what_it_says(there, page):
@@ -235,21 +245,47 @@ def test_people_get_the_same_and_no_markup_of_a_client(there, page):
         assert all(row["sha256"] in text for row in page["Certificates"])
 
 
+def start_with_another_log(node):
+    """At the address of this member, a node that has a history of its own."""
+    node.data_dir, node.peer_port, node.offsite, node.subjects = node.dir / "other", free_port(), None, None
+    usual = node.cluster_config()
+    node.cluster_config = lambda: {**usual, "members": [one for one in usual["members"] if one["name"] == node.name]}
+    node.write_config()
+    node.start()
+    wait_for(lambda: node.cluster.can_read(node), "it to serve")
+    wait_for(lambda: audited.status(node.cluster, nodes=[node])["log"], "its audit to begin")
+
+
 def test_zones_are_lost_as_it_says(there, page):
     cluster, (first, second, third) = there.cluster, there.nodes
     assert [tuple(row.values()) for row in page["Zones"]] == [(node.zone, [node.name], 2, 2, True) for node in there.nodes]
     third.kill()
     wait_for(lambda: cluster.strongroom("put", "a", "b", check=False).returncode == 0, "a write without a zone")
+    erasing.erase(cluster, "person/1/", "--wait", "1", code=5)
 
     def noticed():
         made = Page(cluster, "--timeout", "2")
-        return "Zones" in made.tables and [row["goes_on"] for row in made["Zones"]] == [False, False, True] and made
+        is_told = {"Zones", "Copies", "Subjects"} <= set(made.tables)
+        return is_told and [row["goes_on"] for row in made["Zones"]] == [False, False, True] and made
     now = wait_for(noticed, "the page to know of the loss")
     now.says("zones", "attention", f'"{second.zone}" the cluster stops')
     now.says("tls", "unknown", f"Member {third.name} did not tell")
-    assert now.answers["log"]["verdict"] == "unknown"
+    now.lacks("zones", f'"{third.zone}"')
+    now.says("log", "unknown", f"Not verified: {third.name}")
+    now.says("erasure", "attention", "Erasures that are not complete: 1.")
+
+    start_with_another_log(third)
+    forked = Page(cluster, nodes=[first])
+    for question in ("log", "keys", "logins", "erasure"):
+        forked.says(question, "attention", "The audit log is not whole")
+    forked.lacks("log", "The chain is whole")
+    assert not {"Copies", "Failed logins"} & set(forked.tables)
+
     second.kill()
     assert cluster.strongroom("put", "a", "b", "--timeout", "1", nodes=[first], check=False).returncode != 0
+    alone = wait_page(cluster, "zones", "hears from no leader", "--timeout", "1", nodes=[first])
+    alone.says("zones", "attention", "hears from no leader")
+    assert "Zones" not in alone.tables
 
 
 def test_what_is_not_set_up_needs_attention(one_node):
@@ -259,3 +295,20 @@ def test_what_is_not_set_up_needs_attention(one_node):
                            ("zones", "stops"), ("access", "Authentication is off"), ("erasure", "No subjects")):
         page.says(question, "attention", text)
     assert "Failed logins" not in page.tables
+    page.says("record", "ok", "Not asked.")
+
+
+def test_a_long_table_says_what_it_leaves_out(one_node):
+    audited.configure(one_node.nodes)
+    one_node.start()
+    audited.wait_on(one_node)
+    request = messages.PutRequest(key=b"person/1")
+    with one_node.nodes[0].channel() as channel:
+        put = erasing.method(channel, "/etcdserverpb.KV/Put", request)
+        revisions = sorted(call.result().header.revision for _ in range(20)
+                           for call in [put.future(request, timeout=PATIENCE_S) for _ in range(50)])
+        Page(one_node, "--record", "person/1").lacks("record", "the newest")
+        revisions.append(put(request, timeout=PATIENCE_S).header.revision)
+    page = Page(one_node, "--record", "person/1")
+    page.says("record", "ok", "Calls: these are the newest 1000 of 1001.")
+    assert [row["revision"] for row in page["Calls"]] == revisions[1:]

@@ -11,6 +11,7 @@ import pytest
 import search
 from cluster import PATIENCE_S, ROOT, free_port, wait_for
 from cryptography.exceptions import InvalidTag
+from evidence import Page
 from rotation import change_master_key, keys
 
 EXAMPLES = ROOT / "deploy" / "master-key"
@@ -65,6 +66,7 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
     stays = one_node.strongroom("key", "rewrap", check=False)
     assert stays.returncode == 1 and "the master key stays" in stays.stderr and "restart" in stays.stderr
     assert keys(one_node, "master")[0]["source"] == "kek_credential"
+    Page(one_node).says("encryption", "attention", "The master key of n1 is on its machine.")
     assert "systemd-run" in node.run_once("--check").stderr
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(node.dir))
     assert node.run_once("--check").returncode == 0
@@ -102,6 +104,8 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     one_node.nodes[0].keys = {"master_age_ms": 1}
     node = start_with(one_node)
     wait_for(lambda: "overdue" in keys(one_node, "master")[0]["obstacle"], "the key to be overdue")
+    obstacle = keys(one_node, "master")[0]["obstacle"]
+    Page(one_node).says("keys", "attention", f"The change of the master key of n1 does not go on: {obstacle}")
     write_keys(node.kek_path, new := os.urandom(32), search.master_key(node))
     wait_for(lambda: "a new master key wraps" in node.log(), "the new key")
     assert search.data_keys(node, new)

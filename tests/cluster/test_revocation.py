@@ -15,6 +15,7 @@ from cluster import PATIENCE_S, Pki, wait_for
 from command import told
 from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
+from evidence import Page
 from runbook import Runbook
 from settings import configure, reload, soak_only
 from test_image import lagging  # noqa: F401
@@ -86,6 +87,7 @@ def test_a_list_that_has_expired(node, expired):
     revoke(node, "lost")
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     faults.set_clock(node, 365 * 86400 - 200)
+    assert Page(cluster, env=node.environment).answers["tls"]["verdict"] == "ok"  # by the node's clock
     before = connect(good, node.client_port)
     faults.set_clock(node, 365 * 86400 + 1)  # its ticket is still good
     assert bool(connect(good, node.client_port, before.session)) == (expired == "warn")
@@ -94,6 +96,9 @@ def test_a_list_that_has_expired(node, expired):
     assert is_served(before)
     if expired == "warn":
         assert "revocation list of the peer port has ended" in cluster.strongroom("status").stdout
+        page = Page(cluster, env=node.environment)
+        for port in ("client", "peer", "admin"):
+            page.says("tls", "attention", f"A revocation list of n1 {port} has expired.")
 
 
 def test_a_revoked_member_has_no_link_in_either_direction(cluster):
