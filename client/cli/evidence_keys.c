@@ -35,7 +35,12 @@ static void add_opener(struct evidence *evidence, json_t *rows, const char *memb
                      "fingerprint", evidence_text(key->fingerprint), "source",
                      evidence_text(key->source));
     }
-    if (is_master && strcmp(key->source, "kek_command") != 0) {
+    if (is_master && strcmp(key->source, "kek_command") == 0) {
+        evidence_say(evidence, EVIDENCE_UNKNOWN,
+                     "The master key of %s comes from a command. This page cannot see where that "
+                     "gets it. Show that it cannot be stolen together with the data.",
+                     member);
+    } else if (is_master) {
         evidence_say(evidence, EVIDENCE_ATTENTION,
                      "The master key of %s is on its machine. Show that it cannot be stolen "
                      "together with the data.",

@@ -72,6 +72,15 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
     assert node.run_once("--check").returncode == 0
 
 
+def test_the_evidence_does_not_vouch_for_a_command(one_node):
+    start_with(one_node, kek_command=f"env TOKEN=hunter2 cat {one_node.nodes[0].kek_path}")
+    page = Page(one_node)
+    page.says("encryption", "unknown", "The master key of n1 comes from a command. This page cannot see where")
+    page.lacks("encryption", "is on its machine")
+    assert [row["source"] for row in page["Keys that open them"]] == ["kek_command"]
+    assert "hunter2" not in str(page.report)
+
+
 def test_a_command_that_misbehaves_changes_nothing(one_node):
     script = one_node.dir / "source"
     script.write_text(good := f"cat {one_node.nodes[0].kek_path}")
