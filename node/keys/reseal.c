@@ -32,6 +32,7 @@
 #define TRANSACTION_BYTES ((size_t)1024 * 1024)
 /* A reader's time is limited. A copy is fast enough to need at most half of it. */
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
+#define FOLLOW_NS_MAX    (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 
 static const char *path_of(const struct sr_reseal *reseal, const char *below, char out[PATH_BYTES])
 {
@@ -195,12 +196,14 @@ struct following {
 };
 
 /* At full speed the copy would take processors and disk from the clients. So it rests while it is
- * more than twice as fast as the state, and has worked for more than an eighth of the time. */
+ * more than twice as fast as the state, and has worked for more than an eighth of the time. It does
+ * not rest in the second half of the time that it is given. */
 static void rest(const struct sr_reseal *reseal, struct following *following)
 {
     uint64_t done = sr_store_applied_index(reseal->copy) - following->copy_index;
     uint64_t now_ns = sr_clock_monotonic_ns();
-    while (done > 2 * (sr_store_applied_index(reseal->store) - following->state_index) &&
+    while (now_ns - following->began_ns < FOLLOW_NS_MAX / 2 &&
+           done > 2 * (sr_store_applied_index(reseal->store) - following->state_index) &&
            following->rested_ns < (now_ns - following->began_ns) / 8 * 7 &&
            sr_clock_sleep(1, reseal->stop)) {
         uint64_t before_ns = now_ns;
@@ -214,7 +217,7 @@ int sr_reseal_follow(struct sr_reseal *reseal, struct sr_err *err)
     struct following following = {.copy_index = sr_store_applied_index(reseal->copy),
                                   .state_index = sr_store_applied_index(reseal->store),
                                   .began_ns = sr_clock_monotonic_ns()};
-    uint64_t until_ns = following.began_ns + SR_SNAPSHOT_PIN_MS_MAX * MS_NS;
+    uint64_t until_ns = following.began_ns + FOLLOW_NS_MAX;
     while (!atomic_load(reseal->stop)) {
         uint64_t now_ns = sr_clock_monotonic_ns();
         uint64_t applied = sr_store_applied_index(reseal->store);
