@@ -20,6 +20,8 @@
 
 /* A buffer larger than this is freed after use. */
 #define KEPT_BYTES_MAX ((size_t)16 * 1024 * 1024)
+/* A release in steps takes at least this part of what is left. So it outruns any writer. */
+#define STEP_SHARE 32
 
 /* ---- Waiting ---- */
 
@@ -249,7 +251,18 @@ static int drop_segments(struct sr_raftlog *log, size_t count, struct sr_err *er
     return status;
 }
 
-int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, struct sr_err *err)
+/* How many of the @releasable oldest segments go in one step. */
+static size_t step_count(const struct sr_raftlog_index *index, size_t releasable, uint64_t bytes)
+{
+    size_t count = 0;
+    for (uint64_t sum = 0; count < releasable && (sum < bytes || count <= releasable / STEP_SHARE);
+         count++) {
+        sum += index->segments[count].size;
+    }
+    return count;
+}
+
+int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, struct sr_err *err)
 {
     int status = sr_raftlog_usable(log, err);
     if (status != SR_OK) {
@@ -257,7 +270,8 @@ int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, struct sr_err *er
     }
     sr_raftlog_lock(&log->release_mutex);
     sr_raftlog_lock(&log->index_mutex);
-    size_t count = sr_raftlog_index_releasable(&log->index, index);
+    size_t releasable = sr_raftlog_index_releasable(&log->index, index);
+    size_t count = step_count(&log->index, releasable, bytes);
     sr_check(count < log->index.count); /* the newest always stays */
     uint64_t oldest = log->index.segments[count].number;
     sr_raftlog_unlock(&log->index_mutex);
@@ -274,7 +288,7 @@ int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, struct sr_err *er
     if (count > 0) {
         sr_raftlog_reader_forget(&log->reader);
     }
-    return status;
+    return status == SR_OK && count < releasable ? SR_AGAIN : status;
 }
 
 int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err)

@@ -133,8 +133,9 @@ int sr_raftlog_put_metadata(struct sr_raftlog *log, const void *data, size_t siz
 int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, struct sr_err *err);
 
 /* Delete the segments in which no entry is above @index. This only frees disk space. A crash at any
- * step does no harm. Another thread may call this. */
-int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, struct sr_err *err);
+ * step does no harm. One call deletes about @bytes, or a 32nd of those segments if that is more.
+ * SR_AGAIN, without @err: some are left. Another thread may call this. */
+int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, struct sr_err *err);
 /* Up to where the log must be released, so that entry @index, which is synced, leaves the disk. 0:
  * it is in the newest segment. That one then ends early, with the first sync after a
  * sr_raftlog_prepare. Does not block. Any thread. */

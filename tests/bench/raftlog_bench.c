@@ -73,7 +73,7 @@ static void run(struct bench *bench, size_t entry_bytes, size_t group, double se
             atomic_store(&bench->wanted, true);
         }
     }
-    sr_check(sr_raftlog_release(bench->log, UINT64_MAX - 1, NULL) == SR_OK);
+    sr_check(sr_raftlog_release(bench->log, UINT64_MAX - 1, UINT64_MAX, NULL) == SR_OK);
     bytes = sr_counter_read(&metrics->bytes_written) - bytes;
     qsort(samples, count, sizeof(*samples), compare);
     double wall_s = (double)(now - start) / 1e9;

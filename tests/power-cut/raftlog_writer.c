@@ -111,7 +111,8 @@ static uint64_t work(struct sr_raftlog *log, uint64_t last, uint64_t *term, uint
     if (dice % 17 == 0 && sr_raftlog_prepare(log, &err) != SR_OK) {
         stop("prepare", &err);
     }
-    if (dice % 29 == 0 && last > 400 && sr_raftlog_release(log, last - 400, &err) != SR_OK) {
+    if (dice % 29 == 0 && last > 400 &&
+        sr_raftlog_release(log, last - 400, UINT64_MAX, &err) != SR_OK) {
         stop("release", &err);
     }
     return last;

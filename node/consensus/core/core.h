@@ -58,7 +58,7 @@ struct sr_core_task {
     struct sr_mail mail;
     enum sr_core_task_kind kind;
     uint64_t index;     /* fetch: the first entry; release: the last one */
-    size_t bytes_max;   /* fetch: at least one entry, then up to this much */
+    size_t bytes_max;   /* fetch: at least one entry, then up to this much; release: a step */
     struct sr_buf data; /* metadata: what to write; fetch: the payloads found, back to back */
     uint64_t prev_term; /* fetch, found: of the entry before @index */
     struct sr_core_fetched *entries;

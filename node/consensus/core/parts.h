@@ -141,9 +141,10 @@ struct sr_core_snapshots {
     bool submitted;
     uint64_t not_before_ms; /* the disk had no space for it */
     bool releasing;
-    uint64_t released; /* the log was told to release up to here */
-    uint64_t forget;   /* no entry up to here is to be kept */
-    uint64_t hold;     /* but all from here on stay on disk; 0: none need to */
+    uint64_t resume_ms; /* a release that is not complete goes on then; 0: there is none */
+    uint64_t released;  /* the log was told to release up to here */
+    uint64_t forget;    /* no entry up to here is to be kept */
+    uint64_t hold;      /* but all from here on stay on disk; 0: none need to */
 };
 
 /* ---- members ---- */

@@ -18,6 +18,9 @@
 
 /* Metadata that found no space on the disk waits this long. Writing it frees space in the end. */
 #define RETRY_MS 1000
+/* Much log is released in steps. While a disk discards the blocks of a deleted file, syncs wait. */
+#define RELEASE_STEP_BYTES ((size_t)16 * 1024 * 1024)
+#define RELEASE_PAUSE_MS   100
 
 /* Whether libraft's memory has entries that are to be forgotten. */
 static bool remembers(const struct sr_core *core)
@@ -100,14 +103,18 @@ static uint64_t releasable(const struct sr_core *core)
 static void release_log(struct sr_core *core)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
-    uint64_t index = releasable(core);
-    index = sr_core_retention_limit(core, index);
-    if (snapshots->releasing || index <= snapshots->released || core->failed) {
+    if (snapshots->releasing || core->now_ms < snapshots->resume_ms || core->failed) {
+        return;
+    }
+    snapshots->resume_ms = 0;
+    uint64_t index = sr_core_retention_limit(core, releasable(core));
+    if (index <= snapshots->released) {
         return;
     }
     struct sr_core_task *task = sr_zalloc(sizeof(*task));
     task->kind = SR_CORE_RELEASE;
     task->index = index;
+    task->bytes_max = RELEASE_STEP_BYTES;
     snapshots->releasing = true;
     core->env.task_submit(core->env.arg, task);
 }
@@ -133,6 +140,9 @@ void sr_core_hold(struct sr_core *core, uint64_t index)
 void sr_core_snapshots_turn(struct sr_core *core)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
+    if (snapshots->resume_ms != 0) {
+        release_log(core);
+    }
     if (snapshots->request == NULL) {
         raft_set_snapshot_threshold(&core->raft, enough(core) ? 1 : UINT_MAX);
         return;
@@ -187,7 +197,10 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
         try_later(core, task);
         return;
     }
-    if (task->status != SR_OK) {
+    if (task->kind == SR_CORE_RELEASE && task->status == SR_AGAIN) {
+        core->snapshots.releasing = false;
+        core->snapshots.resume_ms = core->now_ms + RELEASE_PAUSE_MS;
+    } else if (task->status != SR_OK) {
         sr_err_prefix(&task->err,
                       task->kind == SR_CORE_METADATA ? "write log manifest" : "release log");
         sr_core_fail(core, &task->err);

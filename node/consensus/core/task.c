@@ -64,7 +64,7 @@ void sr_core_task_run(struct sr_core_task *task, struct sr_raftlog *log)
         task->status = sr_raftlog_put_metadata(log, task->data.data, task->data.size, &task->err);
         break;
     case SR_CORE_RELEASE:
-        task->status = sr_raftlog_release(log, task->index, &task->err);
+        task->status = sr_raftlog_release(log, task->index, task->bytes_max, &task->err);
         break;
     }
 }

@@ -193,6 +193,10 @@ static void run_task(struct sim_node *node, struct sr_core_task *task)
         task->status = sr_err_set(&task->err, SR_NO_SPACE, "no descriptor");
     } else if (task->kind == SR_CORE_FETCH) {
         task->status = fetch(node, task);
+    } else if (task->kind == SR_CORE_RELEASE && node->releases_singly &&
+               task->index > node->disk.first) {
+        release_up_to(&node->disk, node->disk.first);
+        task->status = SR_AGAIN;
     } else if (task->kind == SR_CORE_RELEASE) {
         release_up_to(&node->disk, task->index);
     } else if (node->disk_full) {

@@ -324,6 +324,24 @@ static void test_metadata_waits_for_space(void **state)
     finish();
 }
 
+/* The steps have pauses between them, and go on although nobody writes. */
+static void test_log_is_released_in_steps(void **state)
+{
+    (void)state;
+    begin(0);
+    size_t leader = sim_leader(&sim);
+    struct sim_node *slow = &sim.nodes[leader];
+    slow->releases_singly = true;
+    write_some(leader, 300);
+    sim_run(&sim, 2000, NULL);
+    uint64_t before = slow->disk.first;
+    sim_run(&sim, 1000, NULL);
+    assert_in_range(slow->disk.first - before, 5, 10);
+    sim_run(&sim, 60000, NULL);
+    assert_int_equal(slow->disk.first, slow->core->snapshots.index + 1);
+    finish();
+}
+
 /* Small entries: the bound in bytes is never reached, that in entries is. */
 static void test_log_is_bounded_by_entries(void **state)
 {
@@ -369,6 +387,7 @@ int main(void)
         cmocka_unit_test(test_laggard_with_a_long_tail_of_its_own_needs_a_snapshot),
         cmocka_unit_test(test_laggard_whose_snapshot_failed_is_told_again),
         cmocka_unit_test(test_log_is_kept_by_bytes),
+        cmocka_unit_test(test_log_is_released_in_steps),
         cmocka_unit_test(test_metadata_waits_for_space),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);

@@ -391,7 +391,7 @@ static void run_step(struct run *run, int step)
     } else if (step % 7 == 6) {
         model->first = model->last > model->first + 3 ? model->last - 2 : model->first;
         mark(&run->recording, model); /* from here on the earlier ones may be gone */
-        status = sr_raftlog_release(run->log, model->first - 1, &err);
+        status = sr_raftlog_release(run->log, model->first - 1, UINT64_MAX, &err);
         mark(&run->recording, model);
     }
     assert_int_equal(status, SR_OK);

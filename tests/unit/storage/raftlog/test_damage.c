@@ -75,7 +75,7 @@ static int make_log(void **state)
     log = must_open(&found);
     fx_truncate(log, &model, model.last - 2);
     append(log, 3);
-    sr_check(sr_raftlog_release(log, 20, &err) == SR_OK);
+    sr_check(sr_raftlog_release(log, 20, UINT64_MAX, &err) == SR_OK);
     model.first = 21;
     fx_put_metadata(log, &model, &err, &status);
     sr_check(status == SR_OK);

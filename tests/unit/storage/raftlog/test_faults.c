@@ -121,7 +121,7 @@ static int run_step(struct run *run, int step)
         }
     } else if (step == 10) {
         run->promised.first = run->model.first = 6;
-        TRY(run, sr_raftlog_release(run->log, 5, &err));
+        TRY(run, sr_raftlog_release(run->log, 5, UINT64_MAX, &err));
     } else if (step == 6) {
         TRY(run, sr_raftlog_prepare(run->log, &err));
     } else if (step == 14) {
@@ -193,7 +193,7 @@ static void expect_stopped(struct run *run)
     sr_raftlog_append(run->log, &entry, 1);
     assert_int_equal(sr_raftlog_sync(run->log, &err), SR_IO);
     assert_int_equal(sr_raftlog_set_vote(run->log, run->model.term + 1, 1, &err), SR_IO);
-    assert_int_equal(sr_raftlog_release(run->log, 1, &err), SR_IO);
+    assert_int_equal(sr_raftlog_release(run->log, 1, UINT64_MAX, &err), SR_IO);
     assert_int_equal(sr_raftlog_reset(run->log, 1000, &err), SR_IO);
     assert_int_equal(sr_raftlog_prepare(run->log, &err), SR_IO);
     assert_int_equal(sr_raftlog_put_metadata(run->log, "x", 1, &err), SR_IO);

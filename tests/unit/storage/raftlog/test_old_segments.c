@@ -54,7 +54,7 @@ static void work_at_random(void)
         fx_truncate(raftlog, &model, model.first + fx_random() % count);
     } else if (choice == 3 && count > 0) {
         model.first += fx_random() % count / 2;
-        assert_int_equal(sr_raftlog_release(raftlog, model.first - 1, &err), SR_OK);
+        assert_int_equal(sr_raftlog_release(raftlog, model.first - 1, UINT64_MAX, &err), SR_OK);
     } else if (choice == 4) {
         assert_int_equal(reopen(1), SR_OK);
     }

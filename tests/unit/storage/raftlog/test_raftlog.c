@@ -184,7 +184,7 @@ static void walk_release(struct walk *walk)
     if (index > walk->synced.last || walk->model.last < walk->synced.last) {
         return;
     }
-    assert_int_equal(sr_raftlog_release(walk->log, index, &err), SR_OK);
+    assert_int_equal(sr_raftlog_release(walk->log, index, UINT64_MAX, &err), SR_OK);
     /* Entries above index must stay; which ones below do is the log's business. */
     walk->model.first = walk->synced.first = index + 1;
 }
@@ -283,16 +283,38 @@ static void released_segments_give_their_disk_back(void **state)
     uint64_t before = sr_raftlog_disk_bytes(log);
     assert_int_equal(count_segments(), 15);
     assert_int_equal(before, count_segments() * SEGMENT_BYTES);
-    assert_int_equal(sr_raftlog_release(log, 50, &err), SR_OK);
+    assert_int_equal(sr_raftlog_release(log, 50, 1, &err), SR_AGAIN);
+    assert_int_equal(count_segments(), 14);
+    assert_int_equal(sr_raftlog_release(log, 50, 4 * SEGMENT_BYTES, &err), SR_AGAIN);
+    assert_int_equal(count_segments(), 10);
+    assert_int_equal(sr_raftlog_release(log, 50, 4 * SEGMENT_BYTES, &err), SR_OK);
     assert_int_equal(count_segments(), 8);
     assert_int_equal(sr_raftlog_disk_bytes(log), count_segments() * SEGMENT_BYTES);
-    assert_int_equal(sr_raftlog_release(log, 100, &err), SR_OK);
+    assert_int_equal(sr_raftlog_release(log, 100, UINT64_MAX, &err), SR_OK);
     assert_int_equal(count_segments(), 1);
     assert_int_equal(sr_raftlog_disk_bytes(log), SEGMENT_BYTES);
     model.first = 101;
     sr_raftlog_close(log);
     log = open_log(SEGMENT_BYTES, &found);
     expect(log, &found, &model);
+    sr_raftlog_close(log);
+}
+
+static void a_step_of_a_release_grows_with_what_is_left(void **state)
+{
+    (void)state;
+    start_empty();
+    static struct fx_model model = {.first = 1};
+    struct sr_raftlog_state found;
+    struct sr_raftlog *log = open_log(SEGMENT_BYTES, &found);
+    set_term(log, &model, 1, 1);
+    for (int i = 0; i < 70; i++) {
+        fx_append(log, &model, SEGMENT_BYTES / 2);
+        sync_log(log);
+    }
+    assert_int_equal(count_segments(), 70);
+    assert_int_equal(sr_raftlog_release(log, 70, 1, &err), SR_AGAIN);
+    assert_int_equal(count_segments(), 67);
     sr_raftlog_close(log);
 }
 
@@ -424,7 +446,8 @@ static void *vote_beside(void *arg)
         uint64_t synced = atomic_load(&beside->synced);
         if (vote % 8 == 0 && synced > 200) {
             atomic_store(&beside->released, synced - 100);
-            assert_int_equal(sr_raftlog_release(beside->log, synced - 100, NULL), SR_OK);
+            assert_int_equal(sr_raftlog_release(beside->log, synced - 100, UINT64_MAX, NULL),
+                             SR_OK);
             atomic_fetch_add(&beside->releases, 1);
         }
     }
@@ -473,6 +496,7 @@ int main(void)
         cmocka_unit_test(truncation_is_in_order),
         cmocka_unit_test(random_work_matches_the_model),
         cmocka_unit_test(released_segments_give_their_disk_back),
+        cmocka_unit_test(a_step_of_a_release_grows_with_what_is_left),
         cmocka_unit_test(restarts_do_not_fill_the_disk),
         cmocka_unit_test(a_group_larger_than_a_frame_is_cut),
         cmocka_unit_test(one_process_at_a_time),
