@@ -28,6 +28,7 @@ enum evidence_topic {
 struct evidence {
     struct sr_remote remote;
     struct audit_query query; /* the time and the record of the command line */
+    const char *key_service;  /* of the command line; NULL: none is named */
     uint64_t now_ms;
     const Members *members;
     struct sr_remote *nodes; /* one for each member */

@@ -35,10 +35,16 @@ static void add_opener(struct evidence *evidence, json_t *rows, const char *memb
                      "fingerprint", evidence_text(key->fingerprint), "source",
                      evidence_text(key->source));
     }
-    if (is_master && strcmp(key->source, "kek_command") == 0) {
+    bool is_command = is_master && strcmp(key->source, "kek_command") == 0;
+    if (is_command && evidence->key_service != NULL) {
+        evidence_say(evidence, EVIDENCE_OK,
+                     "The master key of %s comes from a command. The operator states, and this "
+                     "page has not checked, that it asks: %s",
+                     member, evidence->key_service);
+    } else if (is_command) {
         evidence_say(evidence, EVIDENCE_UNKNOWN,
                      "The master key of %s comes from a command. This page cannot see where that "
-                     "gets it. Show that it cannot be stolen together with the data.",
+                     "gets it. If it is a key service, name that with --key-service.",
                      member);
     } else if (is_master) {
         evidence_say(evidence, EVIDENCE_ATTENTION,

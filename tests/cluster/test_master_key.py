@@ -79,6 +79,8 @@ def test_the_evidence_does_not_vouch_for_a_command(one_node):
     page.lacks("encryption", "is on its machine")
     assert [row["source"] for row in page["Keys that open them"]] == ["kek_command"]
     assert "hunter2" not in str(page.report)
+    page = Page(one_node, "--key-service", "Vault in London")
+    page.says("encryption", "ok", "The operator states, and this page has not checked, that it asks: Vault in London")
 
 
 def test_a_command_that_misbehaves_changes_nothing(one_node):
