@@ -22,7 +22,8 @@
  *      leader stands for election at once. It may ask voters that believe they have a leader, since
  *      that leader is itself. It asks for pre-votes first, too: somebody else may have been elected
  *      by now.
- *   6. A voter that may not stand (recall.c) does not: each tick starts its election timer anew.
+ *   6. A voter that may not stand (recall_rules.c) does not: each tick starts its election timer
+ * anew.
  */
 #include <inttypes.h>
 
@@ -45,9 +46,9 @@ static bool timer_expires(const struct sr_core *core)
     return core->now_ms + 1 >= raft->election_timer_start + timeout;
 }
 
-static void take_term(struct sr_core *core)
+static void take_term(struct sr_core *core, uint64_t term)
 {
-    core->raft.current_term++;
+    core->raft.current_term = term;
     core->raft.voted_for = core->options.self;
     core->raft.follower_state.match = 0;
     sr_core_write_vote(core);
@@ -59,6 +60,22 @@ void sr_core_election_forget_leader(struct sr_core *core)
     raft->follower_state.current_leader.id = 0;
     raft_free(raft->follower_state.current_leader.address);
     raft->follower_state.current_leader.address = NULL;
+}
+
+/* A vote for itself makes no follower a candidate. */
+void sr_core_election_abstain(struct sr_core *core, uint64_t term)
+{
+    struct raft *raft = &core->raft;
+    if (raft->state != RAFT_FOLLOWER) {
+        return;
+    }
+    if (term > raft->current_term) {
+        sr_core_election_forget_leader(core);
+        take_term(core, term);
+    } else if (term == raft->current_term && raft->voted_for == 0) {
+        raft->voted_for = core->options.self;
+        sr_core_write_vote(core);
+    }
 }
 
 static void ask_first(struct sr_core *core)
@@ -81,7 +98,7 @@ void sr_core_election_tick(struct sr_core *core)
     bool may_stand = sr_core_is_voter(core, core->options.self) && sr_core_recall_may_stand(core);
     if (sr_core_sole_voter(core)) {
         if (timer_expires(core) && sr_core_guarded(core, SR_GUARD_SOLE_TERM)) {
-            take_term(core);
+            take_term(core, core->raft.current_term + 1);
         }
     } else if (!may_stand) {
         if (sr_core_is_voter(core, core->options.self)) {

@@ -71,8 +71,15 @@ void sr_core_recall_seen(struct sr_core_peer *peer, uint64_t term);
 void sr_core_recall_greet(struct sr_core *core, struct sr_core_peer *peer);
 void sr_core_recall_heard(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__Recall *message);
-/* Whether this member may follow a leader of @term. */
-bool sr_core_recall_may_follow(const struct sr_core *core, uint64_t term);
+/* Have all members told again what we remember. */
+void sr_core_recall_tell_again(struct sr_core *core);
+
+/* recall_rules.c */
+/* End the doubt of this member, if the rules allow it. */
+void sr_core_recall_judge(struct sr_core *core);
+/* Whether this member may follow @leader in @term, and confirm its reads. */
+bool sr_core_recall_may_follow(const struct sr_core *core, const struct sr_core_peer *leader,
+                               uint64_t term);
 bool sr_core_recall_may_stand(const struct sr_core *core);
 bool sr_core_recall_may_vote(const struct sr_core *core, const Strongroom__RequestVote *message);
 
@@ -93,6 +100,8 @@ void sr_core_election_turn(struct sr_core *core);
 /* Whether to ask for votes even of members that believe they have a leader. */
 bool sr_core_election_disturbs(const struct sr_core *core);
 void sr_core_election_forget_leader(struct sr_core *core);
+/* As a follower: go on to @term, unless that is past, and give no further vote in it. */
+void sr_core_election_abstain(struct sr_core *core, uint64_t term);
 /* Call these two before and after libraft gets a request for our vote. */
 int sr_core_election_vote_as_voter(struct sr_core *core);
 void sr_core_election_voted(struct sr_core *core, int role);

@@ -199,6 +199,9 @@ struct sr_core_peer_recall {
     bool is_set_back;
     uint64_t last_term;
     uint64_t last_index;
+    uint64_t awaited[SR_MEMBERS_MAX]; /* this and the next two: see Recall in peer.proto */
+    size_t awaited_count;
+    size_t spared;
     uint64_t owed; /* what we acknowledged to it in this term; 0: nothing */
     uint64_t lost; /* on the leader: it once had all up to here, and lost some; 0: it has all */
 };
@@ -214,7 +217,7 @@ struct sr_core_recall {
     uint64_t committed;  /* the highest index that a leader has called committed */
     uint64_t exact_term; /* the last term for which that is certain */
     uint64_t led_ms;     /* when we led last */
-    uint64_t known_term; /* of a set back member: the newest in which it is remembered */
+    uint64_t known_term; /* the newest that was told of while this member was in doubt */
 };
 
 struct sr_core_peer {

@@ -190,7 +190,8 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_refuse_message(core, peer, why);
         return;
     }
-    if (!sr_core_recall_may_follow(core, message->term) || contradiction(core, peer, message)) {
+    if (!sr_core_recall_may_follow(core, peer, message->term) ||
+        contradiction(core, peer, message)) {
         return;
     }
     peer->append_term = message->term;

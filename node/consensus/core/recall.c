@@ -3,24 +3,8 @@
  * What members remember of each other. Somebody may have put back an older copy of a member's
  * directory, or a disk may have lied about a sync. To that member it looks like any other start.
  * But it could then help to elect a leader that lacks acknowledged entries (decision 0025). So a
- * member that starts is *in doubt*: it neither votes nor stands for election until one of these is
- * true.
- *
- *   1. It has caught up with a leader.
- *   2. Every other voter has said what it remembers (Recall), and nobody remembers more than this
- *      member has. One voter is enough if it was not in doubt itself, and heard a leader, or led,
- *      until its link to this member fell.
- *   3. SR_RECALL_PATIENCE_MS are over, and nobody has said that it remembers more.
- *
- * If somebody remembers more, the member is *set back*. Then only 1 helps. Only 1 helps a new log,
- * too, if another member has an older one, or if this node joins a cluster.
- *
- * A member that is set back follows no leader of a term before those in which it is remembered.
- * Such a leader may have slept since, and could commit with its help what others have replaced.
- * After SR_RECALL_PATIENCE_MS it follows anybody, since who remembers may also lie.
- *
- * Besides, no member votes for a log, or stands with one, that ends before what a leader has called
- * committed. If no member ever forgot anything, no such log could win anyway.
+ * member that starts is *in doubt*, and the others tell it what they remember (Recall). If somebody
+ * remembers more than it has, it is *set back*. recall_rules.c has what follows from both.
  */
 #include <inttypes.h>
 
@@ -30,11 +14,6 @@
 /* Whoever heard a leader so shortly before a link fell knows what was committed by then. */
 #define FRESH_MS 100
 #define TELL_MS  1000
-
-static bool is_newborn(const struct sr_core_recall *recall)
-{
-    return recall->start_index <= 1;
-}
 
 void sr_core_recall_start(struct sr_core *core, const struct sr_raftlog_state *found, uint64_t run)
 {
@@ -47,20 +26,8 @@ void sr_core_recall_start(struct sr_core *core, const struct sr_raftlog_state *f
     recall->since_ms = core->now_ms;
 }
 
-static void settle(struct sr_core *core, const char *why)
+void sr_core_recall_tell_again(struct sr_core *core)
 {
-    struct sr_core_recall *recall = &core->recall;
-    sr_log(recall->set_back ? SR_LOG_WARN : SR_LOG_INFO, "consensus",
-           recall->set_back ? "has again what it had lost" : "votes",
-           "reason=\"%s\" last_index=%" PRIu64, why, core->log_last);
-    if (recall->set_back) { /* what it has now is what counts from here on */
-        recall->start_term = raft_current_term(&core->raft);
-        recall->start_vote = raft_voted_for(&core->raft);
-        recall->start_index = core->persisted;
-    }
-    recall->in_doubt = false;
-    recall->set_back = false;
-    recall->known_term = 0;
     for (size_t i = 0; i < core->peer_count; i++) {
         core->peers[i].recall.told_ms = 0;
     }
@@ -130,12 +97,7 @@ static void find_set_back(struct sr_core *core, const struct sr_core_peer *peer,
                           const Strongroom__Recall *message)
 {
     struct sr_core_recall *recall = &core->recall;
-    if (!remembers_more(core, peer, message)) {
-        return;
-    }
-    uint64_t term = newest_term(message);
-    recall->known_term = term > recall->known_term ? term : recall->known_term;
-    if (recall->set_back) {
+    if (recall->set_back || !remembers_more(core, peer, message)) {
         return;
     }
     recall->set_back = true;
@@ -147,9 +109,24 @@ static void find_set_back(struct sr_core *core, const struct sr_core_peer *peer,
            " advice=\"an older copy of its directory was put back, or its disk lost what it had "
            "synced: it has no vote until a leader has given it all again\"",
            peer->id, newest_term(message), message->index, recall->start_term, recall->start_index);
-    for (size_t i = 0; i < core->peer_count; i++) {
-        core->peers[i].recall.told_ms = 0;
+    sr_core_recall_tell_again(core);
+}
+
+static void know_term(struct sr_core *core, uint64_t term)
+{
+    if (term > core->recall.known_term &&
+        term <= raft_current_term(&core->raft) + SR_TERM_JUMP_MAX) {
+        core->recall.known_term = term;
     }
+}
+
+static void take_awaited(struct sr_core_peer_recall *of, const Strongroom__Recall *message)
+{
+    of->awaited_count = message->n_awaited < SR_MEMBERS_MAX ? message->n_awaited : SR_MEMBERS_MAX;
+    for (size_t i = 0; i < of->awaited_count; i++) {
+        of->awaited[i] = message->awaited[i];
+    }
+    of->spared = message->spared;
 }
 
 void sr_core_recall_heard(struct sr_core *core, struct sr_core_peer *peer,
@@ -177,13 +154,18 @@ void sr_core_recall_heard(struct sr_core *core, struct sr_core_peer *peer,
     if (core->recall.in_doubt && message->committed > core->recall.committed) {
         core->recall.committed = message->committed;
     }
+    take_awaited(of, message);
     find_set_back(core, peer, message);
+    if (core->recall.in_doubt) {
+        know_term(core, newest_term(message));
+        know_term(core, message->current_term);
+    }
 }
 
 /* ---- what we say ---- */
 
-/* Whether we led or heard the leader until our link to @peer fell. Then we know of everything that
- * @peer has helped to commit. */
+/* Whether we led or heard the leader until our link to @peer fell. If @peer ended then, we know of
+ * everything that it has helped to commit. But it may only have been cut off from us. */
 static bool was_there(const struct sr_core *core, const struct sr_core_peer *peer)
 {
     uint64_t down_ms = peer->recall.down_ms;
@@ -192,11 +174,35 @@ static bool was_there(const struct sr_core *core, const struct sr_core_peer *pee
     return down_ms != 0 && heard_ms != 0 && heard_ms + FRESH_MS >= down_ms;
 }
 
+/* The voters with whose help @peer may have gone on without us. Returns how many. */
+static size_t list_awaited(const struct sr_core *core, const struct sr_core_peer *peer,
+                           uint64_t ret[SR_MEMBERS_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < core->peer_count && count < SR_MEMBERS_MAX; i++) {
+        const struct sr_core_peer *other = &core->peers[i];
+        uint64_t gone_ms =
+            other->recall.down_ms != 0 ? other->recall.down_ms : core->recall.since_ms;
+        if (other != peer && sr_core_is_voter(core, other->id) &&
+            (other->up || core->now_ms - gone_ms < core->options.recall_patience_ms)) {
+            ret[count++] = other->id;
+        }
+    }
+    return count;
+}
+
+static unsigned spared_for(const struct sr_core *core, const struct sr_core_peer *peer)
+{
+    unsigned voters = sr_core_voters(&core->raft.configuration);
+    return !sr_core_is_voter(core, peer->id) ? voters : voters < 2 ? 0 : voters / 2 - 1;
+}
+
 static void tell_recall(struct sr_core *core, struct sr_core_peer *peer)
 {
     const struct sr_core_recall *recall = &core->recall;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     Strongroom__Recall message = STRONGROOM__RECALL__INIT;
+    uint64_t awaited[SR_MEMBERS_MAX];
     message.run = recall->run;
     message.your_run = peer->recall.run;
     message.term = peer->recall.before.term;
@@ -210,6 +216,10 @@ static void tell_recall(struct sr_core *core, struct sr_core_peer *peer)
     message.in_doubt = recall->in_doubt;
     message.set_back = recall->set_back;
     message.was_there = was_there(core, peer);
+    message.current_term = raft_current_term(&core->raft);
+    message.awaited = awaited;
+    message.n_awaited = list_awaited(core, peer, awaited);
+    message.spared = spared_for(core, peer);
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_RECALL;
     envelope.recall = &message;
     if (sr_core_send(core, peer, &envelope, NULL, 0)) {
@@ -226,65 +236,6 @@ void sr_core_recall_greet(struct sr_core *core, struct sr_core_peer *peer)
     }
 }
 
-/* ---- the end of doubt ---- */
-
-static bool has_caught_up(const struct sr_core *core)
-{
-    const struct raft *raft = &core->raft;
-    const struct sr_core_peer *leader = NULL;
-    for (size_t i = 0; i < core->peer_count; i++) {
-        leader = core->peers[i].id == core->leader ? &core->peers[i] : leader;
-    }
-    if (raft->state != RAFT_FOLLOWER || leader == NULL ||
-        (!leader->recall.heard && !leader->recall.is_mute) ||
-        core->recall.exact_term != raft_current_term(raft)) {
-        return false;
-    }
-    uint64_t matched = raft->follower_state.match;
-    matched = matched < core->persisted ? matched : core->persisted;
-    return matched >= core->recall.committed && matched >= leader->recall.owed;
-}
-
-struct heard {
-    bool all;     /* the other voters */
-    bool witness; /* a voter that heard the leader until our link fell */
-    bool older;   /* another member has a log that is not new */
-};
-
-static struct heard look_at_members(const struct sr_core *core)
-{
-    struct heard heard = {.all = true};
-    for (size_t i = 0; i < core->peer_count; i++) {
-        const struct sr_core_peer *peer = &core->peers[i];
-        bool is_voter = sr_core_is_voter(core, peer->id);
-        bool counts = peer->up && (peer->recall.heard || peer->recall.is_mute);
-        heard.all = heard.all && (counts || !is_voter);
-        heard.witness = heard.witness || (is_voter && counts && peer->recall.is_witness);
-        heard.older = heard.older || (peer->recall.heard && peer->recall.last_index > 1);
-    }
-    return heard;
-}
-
-static void judge_recall(struct sr_core *core)
-{
-    const struct sr_core_recall *recall = &core->recall;
-    struct heard heard = look_at_members(core);
-    if (has_caught_up(core)) {
-        settle(core, "caught up with the leader");
-    } else if (recall->set_back || (is_newborn(recall) && (heard.older || core->options.joins))) {
-        return;
-    } else if (heard.all) {
-        settle(core, "all voters have been heard");
-    } else if (heard.witness) {
-        settle(core, "a voter that was there remembers no more");
-    } else if (core->now_ms - recall->since_ms >= core->options.recall_patience_ms) {
-        sr_log(
-            SR_LOG_WARN, "consensus", "goes on without having heard all voters",
-            "advice=\"one that comes back later may have acknowledged writes that are lost now\"");
-        settle(core, "nobody else came");
-    }
-}
-
 void sr_core_recall_turn(struct sr_core *core)
 {
     if (!core->options.recalls) {
@@ -292,7 +243,7 @@ void sr_core_recall_turn(struct sr_core *core)
     }
     core->recall.led_ms = sr_core_leads(core) ? core->now_ms : core->recall.led_ms;
     if (core->recall.in_doubt && !sr_core_leads(core)) {
-        judge_recall(core);
+        sr_core_recall_judge(core);
     }
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
@@ -301,49 +252,4 @@ void sr_core_recall_turn(struct sr_core *core)
             sr_core_recall_greet(core, peer);
         }
     }
-}
-
-bool sr_core_recall_may_follow(const struct sr_core *core, uint64_t term)
-{
-    const struct sr_core_recall *recall = &core->recall;
-    return !recall->set_back || term >= recall->known_term ||
-           core->now_ms - recall->since_ms >= core->options.recall_patience_ms;
-}
-
-/* ---- votes ---- */
-
-bool sr_core_recall_may_stand(const struct sr_core *core)
-{
-    return !core->options.recalls ||
-           (!core->recall.in_doubt && core->log_last >= core->recall.committed);
-}
-
-/* Whether another voter has a longer log than the candidate. This counts only soon after a start,
- * when perhaps nobody remembers who had what. Of all voters that are up, the longest log has
- * everything that any of them has acknowledged. Until we have met a leader, a voter counts also
- * after its link fell: what it told may be all that is known of those entries. */
-static bool is_outdone(const struct sr_core *core, const Strongroom__RequestVote *message)
-{
-    if (core->now_ms - core->recall.since_ms >= core->options.recall_patience_ms) {
-        return false;
-    }
-    bool met_leader = core->leader_heard_ms != 0 || core->recall.led_ms != 0;
-    for (size_t i = 0; i < core->peer_count; i++) {
-        const struct sr_core_peer_recall *of = &core->peers[i].recall;
-        if ((core->peers[i].up || !met_leader) && of->heard && !of->is_set_back &&
-            sr_core_is_voter(core, core->peers[i].id) &&
-            (of->last_term > message->last_log_term ||
-             (of->last_term == message->last_log_term &&
-              of->last_index > message->last_log_index))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool sr_core_recall_may_vote(const struct sr_core *core, const Strongroom__RequestVote *message)
-{
-    return !core->options.recalls ||
-           (!core->recall.in_doubt && message->last_log_index >= core->recall.committed &&
-            !is_outdone(core, message));
 }

@@ -15,11 +15,23 @@ static size_t alive_count(const struct sim *sim)
     return count;
 }
 
+static void copy_or_set_back(struct sim *sim, struct sim_node *node)
+{
+    if (node->copy.first == 0 || sim_random(sim, 3) == 0) {
+        sim_disk_copy(&node->copy, &node->disk);
+    } else {
+        sim_disk_copy(&node->disk, &node->copy);
+    }
+}
+
 static void crash_or_restart(struct sim *sim, size_t node)
 {
     struct sr_err err;
     if (sim->nodes[node].alive && alive_count(sim) > 1) {
         sim_crash(sim, node);
+        if (sim->forgetful == node + 1) {
+            copy_or_set_back(sim, &sim->nodes[node]);
+        }
     } else if (!sim->nodes[node].alive && sim_members_may_start(sim, node) &&
                sim_restart(sim, node, &err) != SR_OK) {
         sim_violate(sim, "restart of node %zu: %s", node + 1, err.text);
@@ -47,6 +59,10 @@ static void act(struct sim *sim)
     }
     if (sim->liar != 0 && sim->nodes[sim->liar - 1].alive && sim_random(sim, 4) == 0) {
         sim_lie(sim, sim->liar - 1);
+        return;
+    }
+    if (sim->forgetful != 0 && sim_random(sim, 12) == 0) {
+        crash_or_restart(sim, sim->forgetful - 1);
         return;
     }
     if (sim->troubled && sim_random(sim, 8) == 0) {
@@ -118,6 +134,9 @@ void chaos_run(struct sim *sim, unsigned ms)
 {
     uint64_t end_ns = sim->now_ns + (uint64_t)ms * 1000000;
     sim_start(sim);
+    if (sim->forgetful != 0) {
+        sim_run(sim, 1500, NULL); /* a founder that misses the founding has no vote either */
+    }
     while (sim->now_ns < end_ns && sim->violation[0] == 0) {
         act(sim);
         sim_run(sim, (unsigned)sim_random(sim, 50), NULL);

@@ -51,6 +51,13 @@ static void env_fail(void *arg, const struct sr_err *err)
     node->failure = *err;
 }
 
+static bool env_recalls(void *arg, uint64_t member)
+{
+    (void)arg;
+    (void)member;
+    return true;
+}
+
 int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
 {
     struct sim_node *node = &sim->nodes[at];
@@ -77,11 +84,14 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
         .retention_bytes = sim->retention_bytes,
         .snapshot_bytes = sim->snapshot_bytes,
         .trailing_bytes = sim->trailing_bytes,
+        .recalls = sim->recall_ms != 0,
+        .recall_patience_ms = sim->recall_ms,
         .metrics = &node->metrics,
         .env = {.now_ns = env_now,
                 .random = env_random,
                 .send = sim_net_send,
                 .is_up = sim_net_is_up,
+                .recalls = env_recalls,
                 .fail = env_fail,
                 .arg = node},
         .guards_off = sim->guards_off,
@@ -197,6 +207,7 @@ void sim_close(struct sim *sim)
             sim_crash(sim, i);
         }
         sim_disk_close(&sim->nodes[i].disk);
+        sim_disk_close(&sim->nodes[i].copy);
         sim_state_close(&sim->nodes[i].state);
     }
     sr_free(sim->history);

@@ -255,6 +255,28 @@ void sim_disk_clear(struct sim_disk *disk, uint64_t first)
     disk->first = first;
 }
 
+static struct sr_buf copy_of(const struct sr_buf *buf)
+{
+    struct sr_buf copy = {0};
+    sr_buf_append(&copy, buf->data, buf->size);
+    return copy;
+}
+
+void sim_disk_copy(struct sim_disk *to, const struct sim_disk *from)
+{
+    sim_disk_close(to);
+    *to = *from;
+    to->entries = NULL;
+    to->count = to->capacity = 0;
+    to->metadata = copy_of(&from->metadata);
+    to->state.configuration = copy_of(&from->state.configuration);
+    for (size_t i = 0; i < from->count; i++) {
+        const struct sim_entry *entry = &from->entries[i];
+        append(to,
+               &(struct sr_raftlog_entry){entry->term, entry->type, {entry->data, entry->size}});
+    }
+}
+
 void sim_disk_close(struct sim_disk *disk)
 {
     sim_state_close(&disk->state);

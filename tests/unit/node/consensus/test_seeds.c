@@ -196,10 +196,42 @@ static void test_one_of_five_lies(void **state)
     run_seeds(5, 30, one_lies);
 }
 
+/* Nobody is away for as long as the others wait. */
+static void with_set_backs(struct sim *s)
+{
+    s->troubled = s->seed % 2 == 0;
+    s->forgetful = 1 + s->seed % s->count;
+    s->recall_ms = 600000;
+    s->log_keep_bytes = UINT64_MAX / 2;
+}
+
+static void test_a_disk_is_set_back(void **state)
+{
+    (void)state;
+    run_seeds(3, 150, with_set_backs);
+    run_seeds(5, 30, with_set_backs);
+}
+
+/* These once ended with two leaders in a term, stale reads, or lost entries. */
+static void test_set_backs_that_once_did_harm(void **state)
+{
+    (void)state;
+    static const uint64_t seeds[] = {198, 1634, 1733, 1779, 1803, 2335, 6864};
+    for (size_t i = 0; i < sizeof(seeds) / sizeof(seeds[0]); i++) {
+        sim_init(&sim, seeds[i], 3);
+        with_set_backs(&sim);
+        chaos_run(&sim, 8000);
+        assert_string_equal(sim.violation, "");
+        sim_close(&sim);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_three_nodes),
+        cmocka_unit_test(test_a_disk_is_set_back),
+        cmocka_unit_test(test_set_backs_that_once_did_harm),
         cmocka_unit_test(test_five_nodes),
         cmocka_unit_test(test_three_nodes_with_small_memory),
         cmocka_unit_test(test_three_nodes_with_slow_network),
