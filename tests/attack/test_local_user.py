@@ -32,8 +32,9 @@ def open_to_all():
 
 
 def as_nobody(*command):
-    return subprocess.run(command, user=NOBODY, group=NOBODY, extra_groups=[], check=False,
-                          capture_output=True, timeout=20)
+    # Not by user=: Python would fork, and the handlers that gRPC has for that can end this process.
+    return subprocess.run(["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", *command],
+                          check=False, capture_output=True, timeout=20)
 
 
 def test_files_of_a_node_are_its_own(open_to_all):
