@@ -170,7 +170,7 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     struct sr_rotation *rotation = sr_zalloc(sizeof(*rotation));
     rotation->options = *options;
     rotation->started_ms = sr_rotation_now_ms();
-    rotation->forget_index = sr_store_durable_index(options->store);
+    rotation->forget_index = sr_raftlog_last_of_former_keys(options->log);
     rotation->reseal = (struct sr_reseal){.dir = options->dir,
                                           .store = options->store,
                                           .log = options->log,

@@ -161,6 +161,22 @@ static int reseal_metadata(struct sr_raftlog *log, struct sr_err *err)
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
+uint64_t sr_raftlog_last_of_former_keys(struct sr_raftlog *log)
+{
+    uint32_t active = sr_keyring_active_id(log->identity.keyring);
+    uint64_t last = 0;
+    sr_raftlog_lock(&log->index_mutex);
+    for (size_t i = 0; i < log->index.count; i++) {
+        const struct sr_raftlog_segment *segment = &log->index.segments[i];
+        if (segment->ref_count > 0 && sr_raftlog_epoch_key(segment->preamble) != active) {
+            const struct sr_raftlog_ref *ref = &segment->refs[segment->ref_count - 1];
+            last = ref->first_index + ref->count - 1;
+        }
+    }
+    sr_raftlog_unlock(&log->index_mutex);
+    return last;
+}
+
 int sr_raftlog_reseal(struct sr_raftlog *log, struct sr_err *err)
 {
     sr_raftlog_lock(&log->index_mutex);
