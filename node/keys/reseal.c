@@ -196,14 +196,14 @@ struct following {
 };
 
 /* At full speed the copy would take processors and disk from the clients. So it rests while it is
- * more than twice as fast as the state, and has worked for more than an eighth of the time. It does
- * not rest in the second half of the time that it is given. */
+ * faster than the state by more than a half, and has worked for more than an eighth of the time. It
+ * does not rest in the second half of the time that it is given. */
 static void rest(const struct sr_reseal *reseal, struct following *following)
 {
     uint64_t done = sr_store_applied_index(reseal->copy) - following->copy_index;
     uint64_t now_ns = sr_clock_monotonic_ns();
     while (now_ns - following->began_ns < FOLLOW_NS_MAX / 2 &&
-           done > 2 * (sr_store_applied_index(reseal->store) - following->state_index) &&
+           2 * done > 3 * (sr_store_applied_index(reseal->store) - following->state_index) &&
            following->rested_ns < (now_ns - following->began_ns) / 8 * 7 &&
            sr_clock_sleep(1, reseal->stop)) {
         uint64_t before_ns = now_ns;
