@@ -31,6 +31,7 @@ static bool is_put;
 static char keys[KEYS][32];
 static char value[VALUE_BYTES];
 static double end_s;
+static double sorted_s; /* when the last window was reported */
 static size_t calls;
 static double latencies_s[SAMPLES_MAX];
 static sem_t finished;
@@ -89,6 +90,9 @@ static bool count(const struct caller *caller, const struct strongroom_result *r
     double now_s = seconds_of(CLOCK_MONOTONIC);
     expect(result->code == STRONGROOM_OK, result->message);
     expect(is_put || result->records[0].value.size == VALUE_BYTES, "a wrong value");
+    if (caller->began_s < sorted_s) {
+        return now_s < end_s; /* it has waited for this program, up to a second */
+    }
     latencies_s[calls++ % SAMPLES_MAX] = now_s - caller->began_s;
     if (window_ends) {
         size_t samples = sort_samples();
@@ -96,6 +100,7 @@ static bool count(const struct caller *caller, const struct strongroom_result *r
         printf("%zu %g %g\n", calls, latencies_s[samples * 99 / 100], latencies_s[samples - 1]);
         fflush(stdout);
         calls = 0;
+        sorted_s = seconds_of(CLOCK_MONOTONIC);
     }
     return now_s < end_s;
 }
