@@ -27,7 +27,7 @@ struct sr_rotation {
     /* The thread's own. */
     struct sr_reseal reseal;
     bool is_resealed;       /* and the node was told */
-    uint64_t forget_index;  /* former keys have sealed the log up to here, or further */
+    uint64_t forget_index;  /* former keys have sealed the log up to here */
     uint64_t turn_epoch;    /* of the cluster record, when it was last looked at */
     uint64_t turn_since_ms; /* since when it has that epoch */
     bool has_turn;

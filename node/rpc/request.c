@@ -123,7 +123,7 @@ static bool is_full_of_answers(const struct rpc_connection *connection)
            (connection->answers_waiting > 0 && rpc_budget_is_full_of_answers(connection->loop));
 }
 
-/* Whether @call waits for the end of the turn. Those behind it do not overtake it. */
+/* Whether @call waits for the end of the turn. So do the unary calls behind it. */
 static bool is_put_off(const struct rpc_call *call)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;

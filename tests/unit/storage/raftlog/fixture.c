@@ -16,6 +16,7 @@
 char fx_dir[64];
 struct sr_keyring *fx_keyring;
 
+static const uint8_t kek[SR_KEY_BYTES + 1] = "a master key for tests of logs..";
 static char keyring_path[96];
 static uint64_t random_state = 88172645463325252U;
 
@@ -50,7 +51,6 @@ const struct sr_raftlog_disk fx_disk_fast = {.write = write_through, .sync = syn
 int fx_set_up(void **state)
 {
     (void)state;
-    static const uint8_t kek[SR_KEY_BYTES + 1] = "a master key for tests of logs..";
     const char *base = getenv("TMPDIR");
     if (access("/dev/shm", W_OK) == 0) { /* thousands of small files: not for a real disk */
         base = "/dev/shm";
@@ -61,6 +61,14 @@ int fx_set_up(void **state)
     sr_check(sr_keyring_create(keyring_path, kek, CLUSTER, MEMBER, NULL) == SR_OK);
     sr_check(sr_keyring_open(keyring_path, kek, CLUSTER, MEMBER, &fx_keyring, NULL) == SR_OK);
     return 0;
+}
+
+void fx_rotate(void)
+{
+    struct sr_keks keks = {.count = 1};
+    struct sr_err err;
+    memcpy(keks.keys[0], kek, SR_KEY_BYTES);
+    sr_check(sr_keyring_change(fx_keyring, keyring_path, &keks, SR_KEYRING_ROTATE, &err) == SR_OK);
 }
 
 int fx_tear_down(void **state)

@@ -17,6 +17,8 @@
 
 extern char fx_dir[64]; /* of the log under test */
 extern struct sr_keyring *fx_keyring;
+/* Give it a new data key. */
+void fx_rotate(void);
 extern const struct sr_raftlog_disk fx_disk_fast; /* the real one, but sync does nothing */
 
 int fx_set_up(void **state);

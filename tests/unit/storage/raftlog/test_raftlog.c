@@ -318,6 +318,30 @@ static void a_step_of_a_release_grows_with_what_is_left(void **state)
     sr_raftlog_close(log);
 }
 
+static void only_what_a_former_key_sealed_has_to_go(void **state)
+{
+    (void)state;
+    start_empty();
+    static struct fx_model model = {.first = 1};
+    struct sr_raftlog_state found;
+    struct sr_raftlog *log = open_log(SEGMENT_BYTES, &found);
+    set_term(log, &model, 1, 1);
+    for (int i = 0; i < 50; i++) {
+        if (i == 20) {
+            assert_int_equal(sr_raftlog_last_of_former_keys(log), 0);
+            fx_rotate();
+        }
+        fx_append(log, &model, 1500);
+        sync_log(log);
+    }
+    assert_int_equal(sr_raftlog_last_of_former_keys(log), 20);
+    assert_int_equal(sr_raftlog_release(log, 19, UINT64_MAX, &err), SR_OK);
+    assert_int_equal(sr_raftlog_reseal(log, &err), SR_AGAIN);
+    assert_int_equal(sr_raftlog_release(log, 20, UINT64_MAX, &err), SR_OK);
+    assert_int_equal(sr_raftlog_reseal(log, &err), SR_OK);
+    sr_raftlog_close(log);
+}
+
 /* Opening again and again, without or with little work between, does not fill the disk. */
 static void restarts_do_not_fill_the_disk(void **state)
 {
@@ -497,6 +521,7 @@ int main(void)
         cmocka_unit_test(random_work_matches_the_model),
         cmocka_unit_test(released_segments_give_their_disk_back),
         cmocka_unit_test(a_step_of_a_release_grows_with_what_is_left),
+        cmocka_unit_test(only_what_a_former_key_sealed_has_to_go),
         cmocka_unit_test(restarts_do_not_fill_the_disk),
         cmocka_unit_test(a_group_larger_than_a_frame_is_cut),
         cmocka_unit_test(one_process_at_a_time),
