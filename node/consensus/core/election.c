@@ -72,7 +72,7 @@ void sr_core_election_abstain(struct sr_core *core, uint64_t term)
     if (term > raft->current_term) {
         sr_core_election_forget_leader(core);
         take_term(core, term);
-    } else if (term == raft->current_term && raft->voted_for == 0) {
+    } else if (raft->voted_for == 0) {
         raft->voted_for = core->options.self;
         sr_core_write_vote(core);
     }

@@ -100,7 +100,7 @@ void sr_core_election_turn(struct sr_core *core);
 /* Whether to ask for votes even of members that believe they have a leader. */
 bool sr_core_election_disturbs(const struct sr_core *core);
 void sr_core_election_forget_leader(struct sr_core *core);
-/* As a follower: go on to @term, unless that is past, and give no further vote in it. */
+/* As a follower: go on to @term, unless that is past. Then give no further vote in the term. */
 void sr_core_election_abstain(struct sr_core *core, uint64_t term);
 /* Call these two before and after libraft gets a request for our vote. */
 int sr_core_election_vote_as_voter(struct sr_core *core);

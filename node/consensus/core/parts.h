@@ -141,10 +141,11 @@ struct sr_core_snapshots {
     bool submitted;
     uint64_t not_before_ms; /* the disk had no space for it */
     bool releasing;
-    uint64_t resume_ms; /* a release that is not complete goes on then; 0: there is none */
-    uint64_t released;  /* the log was told to release up to here */
-    uint64_t forget;    /* no entry up to here is to be kept */
-    uint64_t hold;      /* but all from here on stay on disk; 0: none need to */
+    uint64_t unfinished; /* a release up to here has further steps; 0: none has */
+    uint64_t resume_ms;  /* when the next is due */
+    uint64_t released;   /* the log was told to release up to here */
+    uint64_t forget;     /* no entry up to here is to be kept */
+    uint64_t hold;       /* but all from here on stay on disk; 0: none need to */
 };
 
 /* ---- members ---- */
@@ -192,6 +193,7 @@ struct sr_core_peer_recall {
     struct sr_core_promise before;   /* to us, in earlier runs */
     uint64_t down_ms;                /* when our link to it fell last; 0: never */
     uint64_t told_ms;                /* when we last told it what we remember; 0: we must */
+    bool was_gone;                   /* at our start, as a witness has said */
     /* What it has said since our start. */
     bool heard;
     bool is_mute; /* its version does not say what it remembers */

@@ -73,7 +73,8 @@ void sr_core_recall_seen(struct sr_core_peer *peer, uint64_t term)
 }
 
 /* Whether we once had more than our disk had at the start. Terms only grow, and acknowledged
- * entries stay during their term. So this is never true by chance. */
+ * entries stay during their term. So this is never true by chance. A vote for ourselves may stand
+ * for one that we had forgotten: see sr_core_election_abstain. */
 static bool remembers_more(const struct sr_core *core, const struct sr_core_peer *peer,
                            const Strongroom__Recall *message)
 {
@@ -83,7 +84,7 @@ static bool remembers_more(const struct sr_core *core, const struct sr_core_peer
            message->stood_term > raft_current_term(&core->raft) ||
            (message->term == recall->start_term && message->index > recall->start_index) ||
            (message->voted_term == recall->start_term && message->voted_term != 0 &&
-            recall->start_vote != peer->id);
+            recall->start_vote != peer->id && recall->start_vote != core->options.self);
 }
 
 static uint64_t newest_term(const Strongroom__Recall *message)
@@ -129,6 +130,18 @@ static void take_awaited(struct sr_core_peer_recall *of, const Strongroom__Recal
     of->spared = message->spared;
 }
 
+/* Whom @from does not await, we need not await either, until we have reached it ourselves. */
+static void take_gone(struct sr_core *core, const struct sr_core_peer *from)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        bool is_awaited = false;
+        for (size_t k = 0; k < from->recall.awaited_count; k++) {
+            is_awaited = is_awaited || from->recall.awaited[k] == core->peers[i].id;
+        }
+        core->peers[i].recall.was_gone |= !is_awaited && &core->peers[i] != from;
+    }
+}
+
 void sr_core_recall_heard(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__Recall *message)
 {
@@ -160,6 +173,9 @@ void sr_core_recall_heard(struct sr_core *core, struct sr_core_peer *peer,
         know_term(core, newest_term(message));
         know_term(core, message->current_term);
     }
+    if (core->recall.in_doubt && of->is_witness && message->current_term != 0) {
+        take_gone(core, peer); /* an earlier version tells neither its term nor whom it awaits */
+    }
 }
 
 /* ---- what we say ---- */
@@ -174,6 +190,14 @@ static bool was_there(const struct sr_core *core, const struct sr_core_peer *pee
     return down_ms != 0 && heard_ms != 0 && heard_ms + FRESH_MS >= down_ms;
 }
 
+static bool is_long_gone(const struct sr_core *core, const struct sr_core_peer *peer)
+{
+    uint64_t down_ms = peer->recall.down_ms;
+    uint64_t gone_ms = core->now_ms - (down_ms != 0 ? down_ms : core->recall.since_ms);
+    return !peer->up &&
+           (gone_ms >= core->options.recall_patience_ms || (down_ms == 0 && peer->recall.was_gone));
+}
+
 /* The voters with whose help @peer may have gone on without us. Returns how many. */
 static size_t list_awaited(const struct sr_core *core, const struct sr_core_peer *peer,
                            uint64_t ret[SR_MEMBERS_MAX])
@@ -181,10 +205,7 @@ static size_t list_awaited(const struct sr_core *core, const struct sr_core_peer
     size_t count = 0;
     for (size_t i = 0; i < core->peer_count && count < SR_MEMBERS_MAX; i++) {
         const struct sr_core_peer *other = &core->peers[i];
-        uint64_t gone_ms =
-            other->recall.down_ms != 0 ? other->recall.down_ms : core->recall.since_ms;
-        if (other != peer && sr_core_is_voter(core, other->id) &&
-            (other->up || core->now_ms - gone_ms < core->options.recall_patience_ms)) {
+        if (other != peer && sr_core_is_voter(core, other->id) && !is_long_gone(core, other)) {
             ret[count++] = other->id;
         }
     }

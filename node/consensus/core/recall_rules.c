@@ -63,6 +63,7 @@ static void settle(struct sr_core *core, const char *why)
     sr_log(recall->set_back ? SR_LOG_WARN : SR_LOG_INFO, "consensus",
            recall->set_back ? "has again what it had lost" : "votes",
            "reason=\"%s\" last_index=%" PRIu64, why, core->log_last);
+    sr_core_election_abstain(core, recall->known_term);
     if (recall->set_back) { /* what it has now is what counts from here on */
         recall->start_term = raft_current_term(&core->raft);
         recall->start_vote = raft_voted_for(&core->raft);
@@ -70,7 +71,6 @@ static void settle(struct sr_core *core, const char *why)
     }
     recall->in_doubt = false;
     recall->set_back = false;
-    sr_core_election_abstain(core, recall->known_term);
     sr_core_recall_tell_again(core);
 }
 

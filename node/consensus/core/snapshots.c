@@ -106,8 +106,11 @@ static void release_log(struct sr_core *core)
     if (snapshots->releasing || core->now_ms < snapshots->resume_ms || core->failed) {
         return;
     }
-    snapshots->resume_ms = 0;
     uint64_t index = sr_core_retention_limit(core, releasable(core));
+    if (snapshots->unfinished != 0 && snapshots->unfinished < index) {
+        index = snapshots->unfinished; /* or it would never end while clients write fast */
+    }
+    snapshots->unfinished = 0;
     if (index <= snapshots->released) {
         return;
     }
@@ -140,7 +143,7 @@ void sr_core_hold(struct sr_core *core, uint64_t index)
 void sr_core_snapshots_turn(struct sr_core *core)
 {
     struct sr_core_snapshots *snapshots = &core->snapshots;
-    if (snapshots->resume_ms != 0) {
+    if (snapshots->unfinished != 0) {
         release_log(core);
     }
     if (snapshots->request == NULL) {
@@ -199,6 +202,7 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
     }
     if (task->kind == SR_CORE_RELEASE && task->status == SR_AGAIN) {
         core->snapshots.releasing = false;
+        core->snapshots.unfinished = task->index;
         core->snapshots.resume_ms = core->now_ms + RELEASE_PAUSE_MS;
     } else if (task->status != SR_OK) {
         sr_err_prefix(&task->err,
@@ -210,6 +214,7 @@ void sr_core_snapshots_task_done(struct sr_core *core, struct sr_core_task *task
         core->snapshots.released = task->index;
         core->snapshots.releasing = false;
         sr_marks_release(&core->marks, task->index);
+        release_log(core); /* what has become old meanwhile */
     }
     sr_core_task_free(task);
 }

@@ -324,7 +324,7 @@ static void test_metadata_waits_for_space(void **state)
     finish();
 }
 
-/* The steps have pauses between them, and go on although nobody writes. */
+/* The steps have pauses between them, and come to an end whether clients write or not. */
 static void test_log_is_released_in_steps(void **state)
 {
     (void)state;
@@ -337,7 +337,12 @@ static void test_log_is_released_in_steps(void **state)
     uint64_t before = slow->disk.first;
     sim_run(&sim, 1000, NULL);
     assert_in_range(slow->disk.first - before, 5, 10);
-    sim_run(&sim, 60000, NULL);
+    for (int i = 0; i < 3000 && slow->core->snapshots.released == 0; i++) {
+        write_some(leader, 1); /* faster than the steps */
+        sim_run(&sim, 20, NULL);
+    }
+    assert_true(slow->core->snapshots.released > 0);
+    sim_run(&sim, 200000, NULL);
     assert_int_equal(slow->disk.first, slow->core->snapshots.index + 1);
     finish();
 }

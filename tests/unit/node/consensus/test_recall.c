@@ -75,6 +75,25 @@ static void test_nobody_waits_for_one_that_is_long_gone(void **state)
     restart(false);
     sim_run(&sim, 1000, NULL);
     write_one(member, 1000);
+    member = leader; /* the first has run for a second only, and has been told */
+    restart(false);
+    sim_run(&sim, 1000, NULL);
+    write_one(member, 1000);
+    finish();
+}
+
+/* The copy is from before its vote for the leader. */
+static void test_a_forgotten_vote_is_found_once(void **state)
+{
+    (void)state;
+    begin(3);
+    assert_int_equal(sim.nodes[member].copy.voted_for, leader + 1);
+    sim.nodes[member].copy.voted_for = 0;
+    restart(true);
+    sim_run(&sim, 5000, NULL);
+    restart(false);
+    sim_run(&sim, 5000, NULL);
+    assert_int_equal(sr_counter_read(&sim.nodes[member].metrics.set_backs), 1);
     finish();
 }
 
@@ -110,6 +129,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_who_was_cut_off_is_no_witness),
         cmocka_unit_test(test_nobody_waits_for_one_that_is_long_gone),
+        cmocka_unit_test(test_a_forgotten_vote_is_found_once),
         cmocka_unit_test(test_one_that_has_just_gone_is_awaited),
         cmocka_unit_test(test_one_of_five_is_not_awaited),
     };
