@@ -23,7 +23,7 @@
  *      that leader is itself. It asks for pre-votes first, too: somebody else may have been elected
  *      by now.
  *   6. A voter that may not stand (recall_rules.c) does not: each tick starts its election timer
- * anew.
+ *      anew.
  */
 #include <inttypes.h>
 

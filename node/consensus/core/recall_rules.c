@@ -8,7 +8,7 @@
  *   2. Every other voter has said what it remembers, and nobody remembers more than this member
  *      has. A *witness* can excuse those that it has not reached for SR_RECALL_PATIENCE_MS. That is
  *      a voter that is not in doubt, and heard a leader, or led, until its link to this member
- * fell.
+ *      fell.
  *   3. SR_RECALL_PATIENCE_MS are over, and nobody has said that it remembers more.
  *
  * Only 1 helps a member that is set back. Only 1 helps a new log, too, if another member has an
