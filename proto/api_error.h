@@ -159,6 +159,8 @@ enum sr_grpc_code {
     X(SUBJECT_PATTERN, INVALID_ARGUMENT,                                                           \
       "strongroom: erasure.subjects: a pattern overlaps another, or there are more than 16")       \
     X(ERASURE_INVALID, INVALID_ARGUMENT, "strongroom: an impossible change of the subjects")       \
+    X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \
+      "strongroom: the key was written during its release and was not deleted: try again")         \
     X(STREAM_SORT, UNIMPLEMENTED, "RangeStream does not support custom sort orders")               \
     X(STREAM_FILTER, UNIMPLEMENTED, "RangeStream does not support revision filters")               \
     X(NO_DOWNGRADE, UNIMPLEMENTED,                                                                 \

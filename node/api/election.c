@@ -20,7 +20,6 @@ static void free_message(void *message)
 struct campaign {
     struct service_place place;
     struct sr_buf name;
-    int64_t revision; /* for the answer */
 };
 
 static struct campaign *campaign_of(struct service_errand *errand)
@@ -28,8 +27,9 @@ static struct campaign *campaign_of(struct service_errand *errand)
     return sr_container(errand, struct campaign, place.errand);
 }
 
-static void reply_elected(struct campaign *campaign)
+static void elected(struct service_place *place, int64_t revision)
 {
+    struct campaign *campaign = campaign_of(&place->errand);
     V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
     V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
     struct sr_buf name = campaign->name;
@@ -40,7 +40,7 @@ static void reply_elected(struct campaign *campaign)
     leader.rev = campaign->place.revision;
     leader.lease = campaign->place.lease;
     response.leader = &leader;
-    service_errand_reply(&campaign->place.errand, campaign->revision, &response.base);
+    service_errand_reply(&campaign->place.errand, revision, &response.base);
     sr_buf_close(&name);
     sr_buf_close(&key);
 }
@@ -71,32 +71,6 @@ static int64_t changed(struct service_errand *errand, bool *ret_succeeded)
     *ret_succeeded = response->succeeded;
     free_message(response);
     return revision;
-}
-
-static void value_is_put(struct service_errand *errand)
-{
-    bool succeeded = false;
-    int64_t revision = changed(errand, &succeeded);
-    if (revision != 0 && succeeded) {
-        reply_elected(campaign_of(errand));
-    } else if (revision != 0) {
-        service_errand_fail(errand, "election: not leader");
-    }
-}
-
-/* The lease may have had a place already, with another value. */
-static void elected(struct service_place *place, int64_t revision)
-{
-    struct service_guarded guarded;
-    Etcdserverpb__RequestOp op;
-    Etcdserverpb__PutRequest put;
-    campaign_of(&place->errand)->revision = revision;
-    if (!place->has_other_value) {
-        reply_elected(campaign_of(&place->errand));
-        return;
-    }
-    guard_put(&guarded, &op, &put, place);
-    service_errand_ask(&place->errand, TXN, &guarded.txn.base, value_is_put);
 }
 
 static void close_campaign(struct service_errand *errand)
@@ -174,19 +148,18 @@ void service_proclaim(struct sr_service *service, struct sr_call *call, Protobuf
     begin_as_leader(service, call, request->leader, request->value, proclaim);
 }
 
-static void resigned(struct service_errand *errand)
+static void resigned(struct service_place *place, int64_t revision)
 {
     V3electionpb__ResignResponse response = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
-    bool succeeded = false; /* who does not lead has resigned, too */
-    int64_t revision = changed(errand, &succeeded);
-    if (revision != 0) {
-        service_errand_reply(errand, revision, &response.base);
-    }
+    service_errand_reply(&place->errand, revision, &response.base);
 }
 
 static void resign(struct service_errand *errand)
 {
-    service_queue_remove(place_of(errand), resigned);
+    struct service_place *place = place_of(errand);
+    place->revision = place->revision > 0 ? place->revision : 0; /* never SERVICE_ANY_REVISION */
+    place->served = resigned;
+    service_queue_release(errand);
 }
 
 void service_resign(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)

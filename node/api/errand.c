@@ -97,6 +97,11 @@ void service_errand_fail(struct service_errand *errand, const char *text)
     fail_with(errand, SR_GRPC_UNKNOWN, text);
 }
 
+void service_errand_fail_api(struct service_errand *errand, enum sr_api_error error)
+{
+    fail_with(errand, sr_api_error_code(error), sr_api_error_text(error));
+}
+
 /* What passes is said as it is, so that clients try again. The rest is UNKNOWN, as in etcd. */
 void service_errand_fail_as_asked(struct service_errand *errand)
 {

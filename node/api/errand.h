@@ -68,6 +68,7 @@ void service_errand_reply(struct service_errand *errand, int64_t revision,
 /* Answer with an error: UNKNOWN and @text, as in etcd, or what our own call has ended with. From
  * then on the client is gone. */
 void service_errand_fail(struct service_errand *errand, const char *text);
+void service_errand_fail_api(struct service_errand *errand, enum sr_api_error error);
 void service_errand_fail_as_asked(struct service_errand *errand);
 /* Free an errand whose client is gone. Only for its steps. */
 void service_errand_end(struct service_errand *errand);

@@ -21,6 +21,7 @@ void service_lock(struct sr_service *service, struct sr_call *call, ProtobufCMes
     struct service_place *place = sr_zalloc(sizeof(*place));
     service_queue_prefix(&place->prefix, request->name);
     place->lease = request->lease;
+    place->keeps_value = true;
     place->lost = "mutex: session is expired";
     place->served = locked;
     service_queue_enter(service, place, call);
@@ -28,40 +29,20 @@ void service_lock(struct sr_service *service, struct sr_call *call, ProtobufCMes
 
 /* ---- Unlock ---- */
 
-struct unlock {
-    struct service_errand errand;
-    struct sr_buf key;
-};
-
-static void unlocked(struct service_errand *errand)
+static void unlocked(struct service_place *place, int64_t revision)
 {
     V3lockpb__UnlockResponse response = V3LOCKPB__UNLOCK_RESPONSE__INIT;
-    Etcdserverpb__DeleteRangeResponse *answer =
-        service_errand_answer(errand, &etcdserverpb__delete_range_response__descriptor);
-    if (answer != NULL) {
-        service_errand_reply(errand, answer->header->revision, &response.base);
-        protobuf_c_message_free_unpacked(&answer->base, NULL);
-    }
-}
-
-static void remove_key(struct service_errand *errand)
-{
-    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    request.key = service_data(&sr_container(errand, struct unlock, errand)->key);
-    service_errand_ask(errand, "/etcdserverpb.KV/DeleteRange", &request.base, unlocked);
-}
-
-static void close_unlock(struct service_errand *errand)
-{
-    sr_buf_close(&sr_container(errand, struct unlock, errand)->key);
+    service_errand_reply(&place->errand, revision, &response.base);
 }
 
 void service_unlock(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
     const V3lockpb__UnlockRequest *request = (V3lockpb__UnlockRequest *)message;
-    struct unlock *unlock = sr_zalloc(sizeof(*unlock));
-    sr_buf_append(&unlock->key, request->key.data, request->key.len);
-    unlock->errand.close = close_unlock;
-    unlock->errand.is_brief = true;
-    service_errand_begin(service, &unlock->errand, call, remove_key);
+    struct service_place *place = sr_zalloc(sizeof(*place));
+    sr_buf_append(&place->key, request->key.data, request->key.len);
+    place->revision = SERVICE_ANY_REVISION;
+    place->served = unlocked;
+    place->errand.close = service_queue_close;
+    place->errand.is_brief = true;
+    service_errand_begin(service, &place->errand, call, service_queue_release);
 }

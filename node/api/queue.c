@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How somebody gets to be served:
+ * Runs a Lock or Campaign call until its key is first in the queue, and releases such keys.
  *
- *   (lease ──►) enter ──► look who is before ──nobody──► still there? ──► served
- *                              ▲        │
- *                              └─gone── watch that key
+ *   (grant a lease ──►) write the key ──► read it and its predecessor ──none──► served
+ *                                              ▲        │
+ *                                              └─deleted─ watch the predecessor
+ *
+ * Calls with the same lease share one key, possibly on different nodes. Each of them writes the
+ * key, and each delete requires the mod revision that its call knows. So a delayed delete cannot
+ * undo a later call (decision 0071).
  */
 #include "node/api/queue.h"
 
@@ -19,6 +23,8 @@
 
 #define RANGE         "/etcdserverpb.KV/Range"
 #define TXN           "/etcdserverpb.KV/Txn"
+#define CREATED       ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE
+#define MODIFIED      ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD
 
 static struct service_place *place_of(struct service_errand *errand)
 {
@@ -53,19 +59,31 @@ Etcdserverpb__RangeRequest service_queue_range(const struct sr_buf *prefix, stru
     return request;
 }
 
+/* Add the condition that the create or mod revision of @key is @revision. */
+static void require(struct service_guarded *guarded, ProtobufCBinaryData key,
+                    Etcdserverpb__Compare__CompareTarget target, int64_t revision)
+{
+    Etcdserverpb__Compare *compare = &guarded->conditions[guarded->txn.n_compare];
+    guarded->compares[guarded->txn.n_compare++] = compare;
+    etcdserverpb__compare__init(compare);
+    compare->key = key;
+    compare->target = target;
+    if (target == CREATED) {
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
+        compare->create_revision = revision;
+    } else {
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+        compare->mod_revision = revision;
+    }
+}
+
 void service_guard(struct service_guarded *guarded, ProtobufCBinaryData key, int64_t revision,
                    Etcdserverpb__RequestOp *then)
 {
     etcdserverpb__txn_request__init(&guarded->txn);
-    etcdserverpb__compare__init(&guarded->compare);
-    guarded->compare.key = key;
-    guarded->compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE;
-    guarded->compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_CREATE_REVISION;
-    guarded->compare.create_revision = revision;
-    guarded->compares[0] = &guarded->compare;
+    require(guarded, key, CREATED, revision);
     guarded->then[0] = then;
     guarded->txn.compare = guarded->compares;
-    guarded->txn.n_compare = 1;
     guarded->txn.success = guarded->then;
     guarded->txn.n_success = 1;
 }
@@ -90,7 +108,9 @@ static void left(struct service_errand *errand)
     service_errand_end(errand); /* if it did not work, the lease will end it */
 }
 
-void service_queue_remove(struct service_place *place, service_errand_step *step)
+/* Delete the key, unless a later call has written it. A call that found the key in the queue does
+ * not know whether the lock was granted with it, so it also requires that the key still waits. */
+static void remove_key(struct service_place *place, service_errand_step *step)
 {
     struct service_guarded guarded;
     Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
@@ -99,27 +119,57 @@ void service_queue_remove(struct service_place *place, service_errand_step *step
     op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     op.request_delete_range = &request;
     service_guard(&guarded, request.key, place->revision, &op);
+    require(&guarded, request.key, MODIFIED, place->claim);
+    if (!place->is_new && place->ahead.size > 0) {
+        require(&guarded, service_data(&place->ahead), CREATED, place->ahead_revision);
+    }
+    Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
+    Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    get.key = request.key;
+    get.keys_only = 1;
+    get_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    get_op.request_range = &get;
+    guarded.otherwise[0] = &get_op;
+    guarded.txn.failure = guarded.otherwise;
+    guarded.txn.n_failure = 1;
     service_errand_ask(&place->errand, TXN, &guarded.txn.base, step);
 }
 
-/* The client is gone: give up its place. */
+/* The client is gone: remove its key from the queue. */
 static void leave(struct service_errand *errand)
 {
     struct service_place *place = place_of(errand);
-    if (!place->is_new) {
+    if (!place->is_new && place->ahead.size == 0) {
         service_errand_end(errand);
         return;
     }
     service_errand_stop_asking(errand);
     errand->finishes = true;
-    service_queue_remove(place, left);
+    remove_key(place, left);
 }
 
-/* ---- Waiting ---- */
+/* ---- Releasing ---- */
 
-static void find_predecessor(struct service_errand *errand);
+static void released(struct service_errand *errand)
+{
+    struct service_place *place = place_of(errand);
+    Etcdserverpb__TxnResponse *response =
+        service_errand_answer(errand, &etcdserverpb__txn_response__descriptor);
+    if (response == NULL) {
+        return;
+    }
+    const Etcdserverpb__RangeResponse *kept =
+        response->succeeded ? NULL : response->responses[0]->response_range;
+    if (kept != NULL && kept->n_kvs == 1 && kept->kvs[0]->create_revision == place->revision) {
+        /* Only the client knows whether it still wants the release. */
+        service_errand_fail_api(errand, SR_API_LOCK_KEY_CHANGED);
+    } else {
+        place->served(place, response->header->revision);
+    }
+    free_message(response);
+}
 
-static void found_itself(struct service_errand *errand)
+static void found_key(struct service_errand *errand)
 {
     struct service_place *place = place_of(errand);
     Etcdserverpb__RangeResponse *response =
@@ -127,16 +177,25 @@ static void found_itself(struct service_errand *errand)
     if (response == NULL) {
         return;
     }
-    int64_t revision = response->header->revision;
-    bool is_there = response->n_kvs == 1 && response->kvs[0]->create_revision == place->revision;
-    free_message(response);
-    if (is_there) {
-        place->served(place, revision);
-    } else {
-        place->is_new = false;
-        service_errand_fail(errand, place->lost);
+    if (place->revision == SERVICE_ANY_REVISION) {
+        place->revision = response->n_kvs == 1 ? response->kvs[0]->create_revision : 0;
     }
+    place->claim = response->n_kvs == 1 ? response->kvs[0]->mod_revision : 0;
+    free_message(response);
+    remove_key(place, released);
 }
+
+void service_queue_release(struct service_errand *errand)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = service_data(&place_of(errand)->key);
+    request.keys_only = 1;
+    service_errand_ask(errand, RANGE, &request.base, found_key);
+}
+
+/* ---- Waiting ---- */
+
+static void find_predecessor(struct service_errand *errand);
 
 void service_queue_read_watch(struct service_errand *errand,
                               const struct service_watch_reader *reader)
@@ -190,33 +249,31 @@ static void found_another(struct service_errand *errand)
     if (response == NULL) {
         return;
     }
-    if (response->n_kvs == 0 && !place->has_waited) {
-        int64_t revision = response->header->revision;
-        free_message(response);
-        place->served(place, revision);
-        return;
+    sr_buf_clear(&place->ahead);
+    if (response->n_kvs == 0 || response->kvs[0]->create_revision != place->revision) {
+        place->is_new = false;
+        service_errand_fail(errand, place->lost);
+    } else if (response->n_kvs == 1) {
+        place->served(place, response->header->revision);
+    } else {
+        const Mvccpb__KeyValue *ahead = response->kvs[1];
+        sr_buf_append(&place->ahead, ahead->key.data, ahead->key.len);
+        place->ahead_revision = ahead->create_revision;
+        service_queue_watch(errand, ahead->key, (ProtobufCBinaryData){0},
+                            response->header->revision + 1, watched);
     }
-    if (response->n_kvs == 0) {
-        Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-        request.key = service_data(&place->key);
-        free_message(response);
-        service_errand_ask(errand, RANGE, &request.base, found_itself);
-        return;
-    }
-    place->has_waited = true;
-    service_queue_watch(errand, response->kvs[0]->key, (ProtobufCBinaryData){0},
-                        response->header->revision + 1, watched);
     free_message(response);
 }
 
-/* Who is before us? The newest of those that are older. */
+/* Read this call's key and its predecessor, both at one revision. */
 static void find_predecessor(struct service_errand *errand)
 {
     struct service_place *place = place_of(errand);
     struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request =
         service_queue_range(&place->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
-    request.max_create_revision = place->revision - 1;
+    request.max_create_revision = place->revision;
+    request.limit = 2;
     request.keys_only = 1;
     service_errand_ask(errand, RANGE, &request.base, found_another);
     sr_buf_close(&end);
@@ -233,15 +290,10 @@ static void entered(struct service_errand *errand)
         return;
     }
     place->is_new = response->succeeded;
-    place->revision = response->header->revision;
-    if (!response->succeeded) { /* the same lease has a place already */
-        const Etcdserverpb__RangeResponse *range = response->responses[0]->response_range;
-        const Mvccpb__KeyValue *key = range->kvs[0];
-        place->revision = key->create_revision;
-        place->has_other_value =
-            !sr_bytes_equal((struct sr_bytes){key->value.data, key->value.len},
-                            (struct sr_bytes){place->value.data, place->value.size});
-    }
+    place->claim = response->header->revision;
+    place->revision = response->succeeded
+                          ? place->claim
+                          : response->responses[0]->response_range->kvs[0]->create_revision;
     free_message(response);
     errand->finishes = false;
     if (errand->has_client) {
@@ -272,9 +324,14 @@ static void enter(struct service_errand *errand)
     get_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     get_op.request_range = &get;
     service_guard(&guarded, put.key, 0, &put_op);
+    Etcdserverpb__RequestOp claim_op = put_op;
+    Etcdserverpb__PutRequest claim = put;
+    claim.ignore_value = place->keeps_value;
+    claim_op.request_put = &claim;
     guarded.otherwise[0] = &get_op;
+    guarded.otherwise[1] = &claim_op;
     guarded.txn.failure = guarded.otherwise;
-    guarded.txn.n_failure = 1;
+    guarded.txn.n_failure = 2;
     errand->finishes = true; /* whoever gets a place has to give it up */
     service_errand_ask(errand, TXN, &guarded.txn.base, entered);
 }
@@ -308,6 +365,7 @@ void service_queue_close(struct service_errand *errand)
     sr_buf_close(&place->prefix);
     sr_buf_close(&place->value);
     sr_buf_close(&place->key);
+    sr_buf_close(&place->ahead);
 }
 
 void service_queue_enter(struct sr_service *service, struct service_place *place,

@@ -16,15 +16,17 @@ struct service_place {
     int64_t lease;        /* 0: a new one of a minute, as in etcd */
     struct sr_buf prefix; /* see service_queue_prefix */
     struct sr_buf value;  /* of the key */
+    bool keeps_value;     /* a key that exists keeps its value */
     const char *lost;     /* what a client hears whose lease has ended while he waited */
-    /* It is his turn, and the store is at @revision: answer the client. */
+    /* The key is first in the queue, or was released, at @revision: respond to the client. */
     void (*served)(struct service_place *place, int64_t revision);
 
     struct sr_buf key;
-    int64_t revision;     /* that created the key */
-    bool is_new;          /* by this call: then the key goes if the client does */
-    bool has_other_value; /* the key was there before, and `value` is not in it */
-    bool has_waited;
+    int64_t revision;       /* that created the key */
+    int64_t claim;          /* mod revision of the key, as this call wrote or read it */
+    bool is_new;            /* this call created the key */
+    struct sr_buf ahead;    /* the predecessor that this call waits for; empty: none */
+    int64_t ahead_revision; /* that created it */
 };
 
 void service_queue_enter(struct sr_service *service, struct service_place *place,
@@ -32,9 +34,10 @@ void service_queue_enter(struct sr_service *service, struct service_place *place
 
 /* Free what a place has; its errand.close, unless that does more. */
 void service_queue_close(struct service_errand *errand);
-/* Delete the key of @place, if it still is the one that place->revision created. The answer is a
- * TxnResponse. */
-void service_queue_remove(struct service_place *place, service_errand_step *step);
+/* The first step of Unlock and Resign: delete place->key, then call place->served. Only a key that
+ * place->revision created is deleted, unless that is SERVICE_ANY_REVISION. */
+void service_queue_release(struct service_errand *errand);
+#define SERVICE_ANY_REVISION INT64_MIN
 /* Watch keys from @revision on. */
 void service_queue_watch(struct service_errand *errand, ProtobufCBinaryData key,
                          ProtobufCBinaryData range_end, int64_t revision,
@@ -62,10 +65,10 @@ Etcdserverpb__RangeRequest service_queue_range(const struct sr_buf *prefix, stru
 /* A transaction that does one thing if a key still is the one that some revision created. */
 struct service_guarded {
     Etcdserverpb__TxnRequest txn;
-    Etcdserverpb__Compare compare;
-    Etcdserverpb__Compare *compares[1];
+    Etcdserverpb__Compare conditions[3];
+    Etcdserverpb__Compare *compares[3];
     Etcdserverpb__RequestOp *then[1];
-    Etcdserverpb__RequestOp *otherwise[1];
+    Etcdserverpb__RequestOp *otherwise[2];
 };
 /* Make one that does @then. @revision 0: if there is no such key. @guarded points to itself, so it
  * must not move. */
