@@ -27,14 +27,26 @@ void sr_core_reads_refuse(struct sr_core *core, struct sr_core_peer *peer, uint6
     send_reply(core, peer, &reply);
 }
 
+static uint64_t read_index(struct sr_core *core)
+{
+    uint64_t commit = raft_commit_index(&core->raft);
+    uint64_t floor = sr_core_guarded(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
+    return floor > commit ? floor : commit;
+}
+
 static void tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
 {
     sr_check(peer->read_asked);
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
     reply.round = peer->read_round;
-    reply.index = index;
     struct sr_buf *left = peer->leases_asked.ids;
     sr_core_questions_answer(core, &peer->leases_asked);
+    if (left[0].size + left[1].size > 0) {
+        /* The leases were looked up now, so the index must cover all that is applied by now.
+         * Otherwise the follower takes a lease that was just removed for one just granted. */
+        index = read_index(core);
+    }
+    reply.index = index;
     reply.looked = (uint64_t *)(void *)left[0].data;
     reply.n_looked = left[0].size / sizeof(uint64_t);
     reply.renewed = (uint64_t *)(void *)left[1].data;
@@ -69,13 +81,6 @@ static bool anybody_waits(const struct sr_core *core)
         waits = waits || core->peers[i].read_waiting;
     }
     return waits;
-}
-
-static uint64_t read_index(struct sr_core *core)
-{
-    uint64_t commit = raft_commit_index(&core->raft);
-    uint64_t floor = sr_core_guarded(core, SR_GUARD_READ_FLOOR) ? core->floor : 0;
-    return floor > commit ? floor : commit;
 }
 
 /* The question that waits, if there is one, becomes the one to answer. */
