@@ -156,7 +156,7 @@ static void settle_slice(struct slice *slice, int status, struct sr_feed_place n
     }
     watcher->place = slice->then;
     if (watcher->place.revision > slice->until) {
-        watcher_go_live(watches, watcher);
+        watcher_go_live(watches, watcher, slice->until);
     } else {
         watcher_fall_behind(watches, watcher); /* its next turn comes after those of the others */
     }

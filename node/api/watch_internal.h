@@ -140,8 +140,8 @@ void watcher_free(struct service_watches *watches, struct watcher *watcher);
 void watcher_leave(struct service_watches *watches, struct watcher *watcher);
 /* Let it read the history from its place on. */
 void watcher_fall_behind(struct service_watches *watches, struct watcher *watcher);
-/* It has had everything that is published. */
-void watcher_go_live(struct service_watches *watches, struct watcher *watcher);
+/* It has had everything up to @revision, which is that of the current view. */
+void watcher_go_live(struct service_watches *watches, struct watcher *watcher, int64_t revision);
 /* It cannot have what comes next. Tell the client, and read no more. If the events have been
  * compacted, there is a @compact_revision and no @reason, as in etcd. */
 void watcher_give_up(struct service_watches *watches, struct watcher *watcher,

@@ -46,28 +46,24 @@ void watcher_fall_behind(struct service_watches *watches, struct watcher *watche
                 watch_is_blocked(watcher->stream, watcher) ? WATCHER_WAITING : WATCHER_BEHIND);
 }
 
-/* @watcher was in no state before, and has had everything that is published. */
-static void enter_live(struct service_watches *watches, struct watcher *watcher)
+/* @watcher was in no state before, and has had everything up to @revision. The store may be further
+ * by now: the live reader must not start there, since other watchers join it from the same view. */
+static void enter_live(struct service_watches *watches, struct watcher *watcher, int64_t revision)
 {
     watcher->state = WATCHER_LIVE;
     sr_list_append(&watcher->set->live, &watcher->turn);
     if (watches->live_count++ == 0) {
-        /* From here on somebody wants to know. What came since it was published is read now. */
-        watches->next = (struct sr_feed_place){
-            .revision = sr_store_revision(watches->service->context->store) + 1};
-        if (watcher->place.revision < watches->next.revision) {
-            watches->next.revision = watcher->place.revision;
-        }
+        watches->next = (struct sr_feed_place){.revision = revision + 1};
         watches->is_long = false;
         watches->has_news = true;
         service_go_on(watches->service);
     }
 }
 
-void watcher_go_live(struct service_watches *watches, struct watcher *watcher)
+void watcher_go_live(struct service_watches *watches, struct watcher *watcher, int64_t revision)
 {
     watcher_leave(watches, watcher);
-    enter_live(watches, watcher);
+    enter_live(watches, watcher, revision);
 }
 
 void watcher_give_up(struct service_watches *watches, struct watcher *watcher,
@@ -145,7 +141,7 @@ void watcher_add(struct service_watches *watches, struct watch_stream *stream, i
     watcher->set = watch_index_get(&watches->index, interval);
     sr_gauge_add(&metrics_of(watches)->watchers, 1);
     if (watcher->place.revision > published) {
-        enter_live(watches, watcher);
+        enter_live(watches, watcher, published);
     } else {
         enter_state(watches, watcher, WATCHER_BEHIND);
     }
