@@ -151,6 +151,17 @@ def difference(pair, calls, as_json):
                 watch.close()
 
 
+def repeats_as_a_put(pair, method, request):
+    """A Lock or Campaign whose key exists always writes it, unlike in etcd: there, a Put stands in for it."""
+    key = b"%s/%x" % (request.name, request.lease)
+    if not pair.theirs.ask("Range", m.RangeRequest(key=key)).kvs:
+        return False
+    put = m.PutRequest(key=key, lease=request.lease, ignore_value=method == "Lock",
+                       value=getattr(request, "value", b""))
+    assert pair.ours.ask(method, request).header.revision == pair.theirs.ask("Put", put).header.revision
+    return True
+
+
 def compare(pair, calls, as_json, watches):
     base = pair.begin()
     compacts = any(method == "Compact" for method, _ in calls)
@@ -167,6 +178,8 @@ def compare(pair, calls, as_json, watches):
         if method == "Compact":  # it would race with watchers that still read the history
             if found := compare_events(pair, [watch for watch in watches if watch[0].start_revision]):
                 return found
+        if method in ("Lock", "Campaign") and repeats_as_a_put(pair, method, request):
+            continue
         ours, theirs = map(comparable, pair.ask(method, bind(request, base), as_json))
         if ours != theirs:
             if not any(knows(request, ours, theirs) for knows in MEANT.values()):

@@ -182,6 +182,123 @@ static void a_node_that_stops_lets_them_go(void **state)
     assert_int_equal(count_keys(world), 0);
 }
 
+/* ---- Retries: the calls share only the store, as calls on different nodes do ---- */
+
+static struct test_call *start_lock(struct world *world, int64_t lease)
+{
+    V3lockpb__LockRequest request = V3LOCKPB__LOCK_REQUEST__INIT;
+    request.name = bytes("l");
+    request.lease = lease;
+    struct test_call *test = call(world, "/v3lockpb.Lock/Lock", &request.base);
+    turns(world);
+    return test;
+}
+
+/* Run until a proposal is pending, and hold it back. */
+static struct sr_proposal *delay_proposal(struct world *world)
+{
+    turns(world);
+    answer_reads(world, SR_API_NONE);
+    turns(world);
+    return take_proposal();
+}
+
+static void deliver_proposal(struct world *world, struct sr_proposal *proposal)
+{
+    assert_true(sr_consensus_propose(NULL, proposal));
+    settle(world);
+}
+
+static void expect_exclusive(struct world *world)
+{
+    struct test_call *other = lock(world, 11);
+    expect_open(other);
+    call_cancel(world, other);
+    settle(world);
+}
+
+static void an_abandoned_call_does_not_release_its_retry(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world, 10);
+    grant_lease(world, 11);
+    call_cancel(world, start_lock(world, 10));
+    expect_locked(lock(world, 10), "l/a");
+    expect_exclusive(world);
+    unlock(world, "l/a");
+
+    /* The cleanup reaches the log after the retry has returned. */
+    call_cancel(world, start_lock(world, 10));
+    commit(world);
+    struct sr_proposal *cleanup = delay_proposal(world);
+    expect_locked(lock(world, 10), "l/a");
+    deliver_proposal(world, cleanup);
+    expect_exclusive(world);
+    unlock(world, "l/a");
+
+    /* The abandoned call itself does, and is canceled only then. */
+    struct test_call *late = start_lock(world, 10);
+    struct sr_proposal *entry = take_proposal();
+    expect_locked(lock(world, 10), "l/a");
+    assert_true(sr_consensus_propose(NULL, entry));
+    commit(world);
+    turns(world);
+    call_cancel(world, late);
+    expect_exclusive(world);
+}
+
+static void a_waiting_retry_inherits_the_position_and_the_cleanup(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world, 10);
+    grant_lease(world, 11);
+    expect_locked(lock(world, 11), "l/b");
+    struct test_call *first = lock(world, 10);
+    struct test_call *retry = lock(world, 10);
+    call_cancel(world, first);
+    settle(world);
+    assert_int_equal(count_keys(world), 2);
+    call_cancel(world, retry);
+    settle(world);
+    assert_int_equal(count_keys(world), 1);
+
+    /* The cleanup of the second call is delayed until the first one holds the lock. */
+    first = lock(world, 10);
+    call_cancel(world, lock(world, 10));
+    struct sr_proposal *cleanup = delay_proposal(world);
+    unlock(world, "l/b");
+    expect_locked(first, "l/a");
+    deliver_proposal(world, cleanup);
+    expect_exclusive(world);
+}
+
+static void a_delayed_unlock_does_not_release_a_later_lock(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world, 10);
+    grant_lease(world, 11);
+    expect_locked(lock(world, 10), "l/a");
+    V3lockpb__UnlockRequest request = V3LOCKPB__UNLOCK_REQUEST__INIT;
+    request.key = bytes("l/a");
+    struct test_call *late = call(world, "/v3lockpb.Lock/Unlock", &request.base);
+    struct sr_proposal *removal = delay_proposal(world);
+    expect_locked(lock(world, 10), "l/a");
+    deliver_proposal(world, removal);
+    expect_exclusive(world);
+    assert_int_equal(late->code, SR_GRPC_UNAVAILABLE);
+    call_free(late);
+}
+
+static void a_lock_whose_key_is_gone_is_not_granted(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world, 10);
+    struct test_call *test = start_lock(world, 10);
+    commit(world);
+    revoke_lease(world, 10); /* before the call has read the queue */
+    expect_status(test, SR_GRPC_UNKNOWN, "mutex: session is expired");
+}
+
 /* ---- Elections ---- */
 
 static struct test_call *campaign(struct world *world, int64_t lease, const char *value)
@@ -267,6 +384,32 @@ static void one_leads_at_a_time(void **state)
     settle(world);
 }
 
+static void delayed_calls_do_not_depose_a_later_campaign(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world, 10);
+    V3electionpb__CampaignRequest request = V3ELECTIONPB__CAMPAIGN_REQUEST__INIT;
+    request.name = bytes("e");
+    request.lease = 10;
+    request.value = bytes("one");
+    struct test_call *abandoned = call(world, ELECTION("Campaign"), &request.base);
+    turns(world);
+    call_cancel(world, abandoned);
+    V3electionpb__CampaignResponse *won =
+        expect_reply(campaign(world, 10, "one"), &v3electionpb__campaign_response__descriptor);
+    V3electionpb__ResignRequest resign = V3ELECTIONPB__RESIGN_REQUEST__INIT;
+    resign.leader = won->leader;
+    abandoned = call(world, ELECTION("Resign"), &resign.base);
+    struct sr_proposal *removal = delay_proposal(world);
+    call_cancel(world, abandoned);
+    release(expect_reply(campaign(world, 10, "one"), &v3electionpb__campaign_response__descriptor));
+    deliver_proposal(world, removal);
+    expect_leader(expect_reply(ask_leader(world, ELECTION("Leader")),
+                               &v3electionpb__leader_response__descriptor),
+                  "one");
+    release(won);
+}
+
 static void a_slow_observer_hears_the_newest(void **state)
 {
     struct world *world = *state;
@@ -291,9 +434,17 @@ static void a_slow_observer_hears_the_newest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(one_after_the_other), TEST(who_goes_gives_up_its_place),
-        TEST(leases_end),          TEST(a_node_that_stops_lets_them_go),
-        TEST(one_leads_at_a_time), TEST(a_slow_observer_hears_the_newest),
+        TEST(one_after_the_other),
+        TEST(who_goes_gives_up_its_place),
+        TEST(leases_end),
+        TEST(a_node_that_stops_lets_them_go),
+        TEST(one_leads_at_a_time),
+        TEST(a_slow_observer_hears_the_newest),
+        TEST(an_abandoned_call_does_not_release_its_retry),
+        TEST(a_waiting_retry_inherits_the_position_and_the_cleanup),
+        TEST(a_delayed_unlock_does_not_release_a_later_lock),
+        TEST(a_lock_whose_key_is_gone_is_not_granted),
+        TEST(delayed_calls_do_not_depose_a_later_campaign),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

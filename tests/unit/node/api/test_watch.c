@@ -638,6 +638,38 @@ static void watchers_are_bounded_in_number_and_size(void **state)
     call_cancel(world, test);
 }
 
+struct world *commits_after_view; /* see view_race.c */
+
+static void an_event_published_during_a_read_is_not_skipped(void **state)
+{
+    struct world *world = *state;
+    create_request distant = range("other", "");
+    create_request soon = range("k", "");
+    distant.start_revision = 1000;
+    soon.start_revision = 5;
+    struct test_call *calls[] = {
+        watch(world, distant), watch(world, soon), NULL, NULL, NULL, NULL, NULL};
+    turns(world);
+    expect(calls[1], "0 created 1");
+    /* A compaction overtakes the live reader, so both watchers become live again in one view. */
+    for (size_t i = 2; i < 5; i++) {
+        calls[i] = call_put(world, "a", "x");
+    }
+    Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
+    request.revision = 4;
+    calls[5] = call(world, "/etcdserverpb.KV/Compact", &request.base);
+    commit(world);
+    (void)sr_store_freeze(world->store, true);
+    assert_int_equal(sr_store_flush(world->store, NULL), SR_OK);
+    calls[6] = call_put(world, "k", "five");
+    commits_after_view = world;
+    turns(world);
+    expect(calls[1], "0 5: k=five");
+    for (size_t i = 0; i < 7; i++) {
+        i < 2 ? call_cancel(world, calls[i]) : call_free(calls[i]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -657,6 +689,7 @@ int main(void)
         TEST(who_does_not_read_can_be_too_late),
         TEST(progress_never_runs_ahead),
         TEST(quiet_watchers_hear_how_far_they_are),
+        TEST(an_event_published_during_a_read_is_not_skipped),
         TEST(large_messages_come_in_fragments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -151,12 +151,53 @@ static void test_a_spared_voter_is_asked_when_the_other_stops(void **state)
     finish();
 }
 
+static bool drops_probe_replies(struct sim *s, size_t from, size_t to, const struct sr_frame *frame)
+{
+    (void)s;
+    (void)from;
+    (void)to;
+    return frame->envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE_REPLY;
+}
+
+/* The leader looks a lease up at the end of the round. An entry that was committed during the round
+ * may have removed the lease, so the follower must apply that entry before it responds. */
+static void test_a_renewal_waits_for_what_the_leader_had_applied(void **state)
+{
+    (void)state;
+    size_t leader = start_with_a_write(5);
+    size_t follower = (leader + 1) % 5;
+    size_t number = sim_read(&sim, follower);
+    expect_answered(number);
+    sim.filter = drops_probe_replies;
+    sim.nodes[follower].disk_stuck = true; /* it applies nothing */
+    struct sr_read *renewal = sr_zalloc(sizeof(*renewal));
+    *renewal = (struct sr_read){.origin = (uint64_t)1 << 32,
+                                .sequence = number,
+                                .renews = true,
+                                .leases = sr_zalloc(sizeof(*renewal->leases)),
+                                .lease_count = 1};
+    sim.reads[number].waits = true;
+    sr_core_read(sim.nodes[follower].core, renewal);
+    sr_core_turn_end(sim.nodes[follower].core);
+    sim_run(&sim, 50, NULL);
+    size_t expiry = sim_propose(&sim, leader);
+    sim_run(&sim, 100, NULL);
+    assert_int_equal(sim.commands[expiry].state, SIM_ACKED);
+    sim.filter = NULL;
+    sim_run(&sim, 200, NULL);
+    assert_true(sim.reads[number].waits);
+    sim.nodes[follower].disk_stuck = false;
+    expect_answered(number);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_reads_go_on_after_their_index_was_replaced),
         cmocka_unit_test(test_a_stream_of_reads_goes_on_likewise),
         cmocka_unit_test(test_a_follower_of_three_needs_no_round),
+        cmocka_unit_test(test_a_renewal_waits_for_what_the_leader_had_applied),
         cmocka_unit_test(test_two_of_five_read_nothing),
         cmocka_unit_test(test_a_spared_voter_is_asked_when_the_other_stops),
     };
