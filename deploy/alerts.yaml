@@ -269,6 +269,14 @@ groups:
           summary: A node is sealed.
           description: "{{ $labels.member }} of {{ $labels.cluster }} serves nothing until it is unsealed."
           runbook_url: "docs/operations/alerts.md#strongroomsealed"
+      - alert: StrongroomBootstrapPending
+        expr: strongroom_bootstrap_pending * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A node has an empty data directory and is not part of a cluster.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} serves nothing. Its /readyz page gives the reason."
+          runbook_url: "docs/operations/alerts.md#strongroombootstrappending"
       - alert: StrongroomReloadRefused
         expr: strongroom_reload_refused * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: warning}

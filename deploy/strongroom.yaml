@@ -61,6 +61,10 @@ cluster:
       peer_address: n3.zone-c.example:2380
       client_urls:
         - https://n3.zone-c.example:2379
+  # How long a node with an empty data_dir listens for members of an existing cluster before it takes
+  # part in a bootstrap, 0 to 600000. A bootstrap also needs all of the members above, each with an
+  # empty data_dir: see docs/operations/bootstrap.md.
+  bootstrap_delay_ms: 5000
   # Only for a node that comes to a cluster which is there already: whom to ask for a place in it,
   # 1 to 9 of its members. "strongroom member add" (or etcdctl's) has made the place before. Then
   # members above has this node alone; the others, and the ids, are told. The host of each address

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroomd: one node of a Strongroom cluster. It reads the configuration, joins the cluster if
- * that is new to it, and runs the node until it is stopped or fails. A node that has fetched a
- * snapshot starts again in the same process.
+ * strongroomd: one node of a Strongroom cluster. It reads the configuration, joins or bootstraps
+ * the cluster if its data directory is empty, and runs the node until it is stopped or fails. A
+ * node that has fetched a snapshot starts again in the same process.
  */
 #include <getopt.h>
 #include <signal.h>
@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
+#include "node/bootstrap.h"
 #include "node/clock_check.h"
 #include "node/cluster/join.h"
 #include "node/crash.h"
@@ -170,9 +171,17 @@ static int exit_code(const char *what, const struct sr_err *err)
 static int start_node(const struct sr_config *config, struct sr_node **ret, struct sr_err *err)
 {
     const struct timespec pause = {.tv_sec = 1};
+    static bool is_bootstrapped; /* a restart within the process must find its data */
     for (unsigned tries = 0; !is_stop_asked; tries++) {
-        sr_systemd_notify("STATUS=opening and checking the data");
-        int status = sr_node_start(config, ret, err);
+        int status = is_bootstrapped ? SR_OK : sr_bootstrap(config, &is_stop_asked, err);
+        if (status == SR_CLOSED) {
+            break;
+        }
+        if (status == SR_OK) {
+            is_bootstrapped = true;
+            sr_systemd_notify("STATUS=opening and checking the data");
+            status = sr_node_start(config, ret, err);
+        }
         if (status != SR_NO_SPACE) {
             return status;
         }

@@ -139,6 +139,8 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .origins = &node->origins,
         .feature_level = config->cluster.feature_level,
         .incarnation = node->dir.incarnation,
+        .initial_incarnations = node->dir.initial.values,
+        .initial_incarnation_count = node->dir.initial.count,
         .log_keep_bytes = config->storage.log_keep_bytes,
         .log_keep_entries = config->storage.log_keep_entries,
         .joins = config->cluster.joined,

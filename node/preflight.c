@@ -3,6 +3,7 @@
  * strongroomd --check: finds what a start would stumble over, and changes nothing.
  */
 #include <errno.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -10,6 +11,8 @@
 
 #include "base/secret.h"
 #include "node/admin/renewal.h"
+#include "node/bootstrap.h"
+#include "node/cluster/rejoin.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/joined.h"
 #include "node/datadir/lock.h"
@@ -80,7 +83,25 @@ static int check_writable(struct sr_err *first, const char *dir)
     return ok ? 0 : report(first, "data_dir", "this user cannot write or create it");
 }
 
-static int check_directory(struct sr_config *config, struct sr_err *err)
+/* For a directory that is not initialized. SR_NOT_FOUND: a start can join or bootstrap. */
+static int check_bootstrap(struct sr_config *config, struct sr_err *err)
+{
+    struct sr_bootstrap_state state = {0};
+    int status = sr_rejoin_take(config, err);
+    if (status != SR_OK || config->cluster.join != NULL || config->cluster.joined) {
+        return status == SR_OK ? SR_NOT_FOUND : status;
+    }
+    status = sr_bootstrap_file_read(config->data_dir, &state, err);
+    if (status == SR_OK && state.cluster_id != 0 &&
+        state.cluster_id != sr_bootstrap_cluster_id(config->cluster.id, &state.initial)) {
+        return sr_err_set(err, SR_REFUSED,
+                          "it is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_ADVICE,
+                          state.cluster_id);
+    }
+    return status == SR_OK ? SR_NOT_FOUND : status;
+}
+
+static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)
 {
     Strongroom__JoinReply *joined = NULL;
     int status = sr_joined_read(config->data_dir, &joined, err);
@@ -88,7 +109,10 @@ static int check_directory(struct sr_config *config, struct sr_err *err)
         status = sr_joined_take(config, joined, err);
         strongroom__join_reply__free_unpacked(joined, NULL);
     }
-    return status == SR_OK || status == SR_NOT_FOUND ? sr_datadir_check(config, err) : status;
+    if (status == SR_OK || status == SR_NOT_FOUND) {
+        status = sr_datadir_check(config, ret_dir, err);
+    }
+    return status == SR_NOT_FOUND ? check_bootstrap(config, err) : status;
 }
 
 static int check_data(struct sr_err *first, struct sr_config *config, bool with_master_key)
@@ -96,13 +120,12 @@ static int check_data(struct sr_err *first, struct sr_config *config, bool with_
     struct sr_err err = {0};
     struct sr_kek_source source = sr_config_kek(config);
     struct sr_keks *keks = NULL;
-    int status = check_directory(config, &err);
+    struct sr_datadir dir = {.lock_fd = -1};
+    int status = check_directory(config, &dir, &err);
     int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report(first, "data_dir", err.text);
     if (!with_master_key) {
         return found;
     }
-    uint64_t cluster = config->cluster.id;
-    uint64_t member = sr_config_self(config)->id;
     if (sr_keks_get(&source, NULL, &keks, &err) != SR_OK) {
         return found + report(first, "master key", err.text);
     }
@@ -110,7 +133,7 @@ static int check_data(struct sr_err *first, struct sr_config *config, bool with_
     snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
     struct sr_keyring *keyring = NULL;
     if (status == SR_OK &&
-        sr_keyring_unlock(path, keks, cluster, member, &keyring, &err) != SR_OK) {
+        sr_keyring_unlock(path, keks, dir.cluster_id, dir.member_id, &keyring, &err) != SR_OK) {
         found += report(first, sr_kek_setting(&source), err.text);
     }
     sr_keyring_close(keyring);

@@ -218,6 +218,7 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
         "kek_file: \"%1$s/kek\"\n"
         "cluster:\n"
         "  name: dev\n"
+        "  bootstrap_delay_ms: 0\n"
         "  members:\n"
         "    - name: dev\n"
         "      zone: dev\n"

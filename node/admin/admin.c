@@ -233,19 +233,22 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         return answer_text(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     }
-    if (admin->options.is_sealed && route->make != metrics_page) {
-        return answer_text(connection,
-                           route->make == livez_page ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE,
-                           is_stranger                 ? ""
-                           : *admin->options.unsealing ? "unsealing\n"
-                                                       : "sealed\n");
-    }
     struct sr_buf page = {0};
-    unsigned status = route->make(admin, connection, &page);
+    unsigned status = route->make == livez_page ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
+    bool has_page = sr_admin_is_running(&admin->options) || route->make == metrics_page;
+    const char *type = has_page ? route->type : PLAIN;
+    if (has_page) {
+        status = route->make(admin, connection, &page);
+    } else if (admin->options.is_sealed) {
+        const char *text = *admin->options.unsealing ? "unsealing\n" : "sealed\n";
+        sr_buf_append(&page, text, strlen(text));
+    } else {
+        admin->options.explain_bootstrap(admin->options.arg, &page);
+    }
     if (is_stranger) {
         sr_buf_clear(&page);
     }
-    enum MHD_Result result = answer_page(connection, status, route->type, admin->policy, &page);
+    enum MHD_Result result = answer_page(connection, status, type, admin->policy, &page);
     sr_buf_close(&page);
     return result;
 }
@@ -287,7 +290,7 @@ static void on_log(void *arg, const char *format, va_list arguments)
 static void on_tick(void *arg, uint64_t now_ms)
 {
     struct sr_admin *admin = arg;
-    if (!admin->options.is_sealed) {
+    if (sr_admin_is_running(&admin->options)) {
         sr_admin_history_tick(&admin->history, &admin->options, now_ms);
     }
 }

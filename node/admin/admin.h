@@ -37,6 +37,9 @@ struct sr_admin_options {
     const struct sr_admin_reloads *reloads; /* NULL: there are none */
     const atomic_bool *unsealing;           /* with is_sealed: it may have keys again */
     bool is_sealed;                         /* then only cluster_id counts of what follows */
+    /* Set while the node waits to bootstrap; then only arg counts of what follows. Appends the
+     * reason to @page. Called on the admin port's thread. */
+    void (*explain_bootstrap)(void *arg, struct sr_buf *page);
     const struct sr_consensus *consensus;
     struct sr_store *store;
     const struct sr_raftlog *log;
@@ -54,6 +57,12 @@ struct sr_admin_options {
     const struct sr_certificates *certificates; /* to warn before they end; NULL: no warnings */
     const atomic_bool *stopping;                /* once true, readyz fails */
 };
+
+/* Whether the node has consensus and a store. */
+static inline bool sr_admin_is_running(const struct sr_admin_options *node)
+{
+    return !node->is_sealed && node->explain_bootstrap == NULL;
+}
 
 static inline const char *sr_admin_zone(const struct sr_admin_options *node)
 {

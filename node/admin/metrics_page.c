@@ -43,6 +43,9 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
     sr_buf_close(&labels);
     sr_exposition_single(page, "sealed", "1 while this node is sealed.", SR_FAMILY_GAUGE,
                          node->is_sealed && !*node->unsealing);
+    sr_exposition_single(page, "bootstrap_pending",
+                         "1 while this node has an empty data directory and is in no cluster.",
+                         SR_FAMILY_GAUGE, node->explain_bootstrap != NULL);
     sr_exposition_single(page, "reload_refused", "1 if the last reload was refused.",
                          SR_FAMILY_GAUGE, node->reloads != NULL && node->reloads->is_refused);
     sr_exposition_single(page, "reload_needs_restart",
@@ -315,7 +318,7 @@ static void put_peers(const struct sr_admin_options *node, struct sr_buf *page)
 void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page)
 {
     put_node(node, page);
-    if (node->is_sealed) {
+    if (!sr_admin_is_running(node)) {
         return;
     }
     put_certificates(node, page);

@@ -6,7 +6,7 @@
  *   numbers.c    check the ranges of numbers
  *   schema.c     fill struct sr_config; complaint.c says why that failed
  *   numbers.c    set what was not given
- *   config.c     derive the ids of cluster and members
+ *   config.c     derive the member IDs and the hash of the names
  *   validate.c   check names, addresses and what has to fit together
  */
 #include "node/config/config.h"

@@ -66,8 +66,11 @@ struct sr_config {
         unsigned sealers_count;
         unsigned zones_min;        /* how many zones the cluster must be able to lose; default 1 */
         unsigned replica_check_ms; /* default 60000 */
-        unsigned feature_level;    /* default SR_FEATURE_LEVEL */
-        uint64_t id;               /* derived: SHA-256 over its name and the members' names */
+        unsigned bootstrap_delay_ms; /* default 5000 */
+        unsigned feature_level;      /* default SR_FEATURE_LEVEL */
+        /* A hash of name and the members' names; with joined, the cluster ID. Otherwise only the
+         * data directory knows the cluster ID (node/datadir/datadir.h). */
+        uint64_t id;
     } cluster;
     struct {
         char *listen;

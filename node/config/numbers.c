@@ -43,6 +43,7 @@ static const struct number numbers[] = {
     NUMBER(keys.archive_uses, 0, UINT64_C(1) << 50, 100000000),
     NUMBER(keys.reseal_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB),
     NUMBER(cluster.zones_min, 1, 4, 1),
+    NUMBER(cluster.bootstrap_delay_ms, 0, 600000, 5000),
     NUMBER(cluster.replica_check_ms, 1000, 86400000, 60000),
     NUMBER(cluster.feature_level, 1, SR_FEATURE_LEVEL, SR_FEATURE_LEVEL),
     NUMBER(client.loops, 0, 8, 0),

@@ -112,6 +112,8 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
         .tls = options->peer_tls,
         .feature_level = options->feature_level,
         .incarnation = options->incarnation,
+        .initial_incarnations = options->initial_incarnations,
+        .initial_incarnation_count = options->initial_incarnation_count,
         .events = {.on_frame = on_frame,
                    .on_link = on_link,
                    .on_removed = on_removed,

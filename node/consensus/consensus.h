@@ -56,8 +56,10 @@ struct sr_consensus_options {
     struct sr_raftlog_state log_state;
     struct sr_store *store;
     struct sr_origins *origins;
-    uint32_t feature_level;    /* that this node offers */
-    uint64_t incarnation;      /* of its data directory */
+    uint32_t feature_level;         /* that this node offers */
+    uint64_t incarnation;           /* of its data directory */
+    uint64_t *initial_incarnations; /* as in struct sr_peers_options */
+    size_t initial_incarnation_count;
     uint64_t log_keep_bytes;   /* flushed log that is kept for lagging followers */
     uint64_t log_keep_entries; /* but at most so many entries; 0: no bound */
     /* The node must stop, and @err says why. Called once, on any thread. SR_REMOVED: the cluster

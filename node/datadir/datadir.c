@@ -1,34 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening a data directory: lock, format file, keyring. The format file is text with a checksum,
- * and is replaced as a whole. If it is missing, the directory is new, unless there is data: that is
- * an error.
+ * Opening a data directory: lock, format file, keyring. If the format file is missing, the
+ * directory is new, unless there is data: that is an error.
  */
 #include "node/datadir/datadir.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/crc32.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "node/datadir/format.h"
 #include "node/datadir/lock.h"
-
-/* The value of the field "removed". The first versions wrote 1, even if only one other member had
- * said so. So 1 does not count. */
-#define REMOVED_FOR_GOOD 2
-#define FORMAT_NUMBER    1
-#define FORMAT_TEXT_MAX  512
-#define NAME_FIELD       "\ncluster_name="
-#define CHECKSUM_LINE    "crc32=%08" PRIx32
 
 static int join_path(char *out, const char *dir, const char *name, struct sr_err *err)
 {
@@ -47,137 +36,68 @@ static int make_dir(const char *path, struct sr_err *err)
     return SR_OK;
 }
 
+/* Makes the directory @path itself durable. A parent that this user cannot write is skipped: such a
+ * directory was created by another user. */
+static int sync_name(const char *path, struct sr_err *err)
+{
+    char parent[PATH_MAX];
+    int status = join_path(parent, path, "..", err);
+    return status == SR_OK && access(parent, R_OK | W_OK) == 0 ? sr_file_sync_dir(parent, err)
+                                                               : status;
+}
+
 static bool exists(const char *dir, const char *name)
 {
     char path[PATH_MAX];
     return join_path(path, dir, name, NULL) == SR_OK && access(path, F_OK) == 0;
 }
 
-/* ---- The format file ---- */
+/* ---- Creation and opening ---- */
 
-static int write_format(const struct sr_datadir *dir, struct sr_err *err)
+static int draw_incarnation(uint64_t *ret, struct sr_err *err)
 {
-    char text[FORMAT_TEXT_MAX];
-    char path[PATH_MAX];
-    sr_check(dir->incarnation != 0); /* the first versions had none; it was drawn by now */
-    snprintf(text, sizeof(text),
-             "strongroom data directory\n"
-             "format=%d\ncompatible=%" PRIx64 "\nincompatible=0\n"
-             "cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nincarnation=%016" PRIx64 NAME_FIELD
-             "%.63s\nremoved=%d\nstarted=%d\n",
-             FORMAT_NUMBER, dir->compatible, dir->cluster_id, dir->member_id, dir->incarnation,
-             dir->cluster_name, dir->removed ? REMOVED_FOR_GOOD : 0, dir->started);
-    size_t size = strlen(text);
-    snprintf(text + size, sizeof(text) - size, CHECKSUM_LINE "\n", sr_crc32(text, size));
-    if (join_path(path, dir->path, "format", err) != SR_OK) {
-        return SR_INVALID;
+    for (*ret = 0; *ret == 0;) {
+        if (getrandom(ret, sizeof(*ret), 0) != sizeof(*ret)) {
+            return sr_err_errno(err, SR_INTERNAL, errno, "draw a number");
+        }
     }
-    return sr_file_replace(path, text, strlen(text), err);
-}
-
-/* SR_NOT_FOUND (without @err) when there is none. */
-static int read_format_text(const struct sr_datadir *dir, char *text, struct sr_err *err)
-{
-    char path[PATH_MAX];
-    if (join_path(path, dir->path, "format", err) != SR_OK) {
-        return SR_INVALID;
-    }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 && errno == ENOENT) {
-        return SR_NOT_FOUND;
-    }
-    if (fd < 0) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", path);
-    }
-    ssize_t size = read(fd, text, FORMAT_TEXT_MAX - 1);
-    int failed = size < 0 ? errno : 0;
-    close(fd);
-    if (failed != 0) {
-        return sr_err_errno(err, SR_IO, failed, "read %s", path);
-    }
-    text[size] = '\0';
     return SR_OK;
 }
 
-/* The number behind "\n<name>=", up to the end of its line. */
-static bool read_field(const char *text, const char *name, int base, uint64_t *ret_value)
+/* The first versions drew no incarnation. */
+static int complete_format(struct sr_datadir *dir, struct sr_err *err)
 {
-    char start[32];
-    snprintf(start, sizeof(start), "\n%s=", name);
-    const char *at = strstr(text, start);
-    if (at == NULL) {
-        return false;
+    if (dir->incarnation != 0) {
+        return SR_OK;
     }
-    char *end = NULL;
-    errno = 0;
-    *ret_value = strtoull(at + strlen(start), &end, base);
-    return errno == 0 && end != at + strlen(start) && *end == '\n';
+    int status = draw_incarnation(&dir->incarnation, err);
+    return status == SR_OK ? sr_format_write(dir, err) : status;
 }
 
-/* The last line is the CRC-32 of those before it. */
-static bool is_whole(const char *text)
+/* Checks that @dir, as its files describe it, is that of the node in @config. */
+static int check_identity(const struct sr_datadir *dir, const struct sr_config *config,
+                          struct sr_err *err)
 {
-    char expected[32];
-    const char *last = strstr(text, "\ncrc32=");
-    if (last == NULL) {
-        return false;
-    }
-    last++;
-    snprintf(expected, sizeof(expected), CHECKSUM_LINE "\n", sr_crc32(text, (size_t)(last - text)));
-    return strcmp(last, expected) == 0;
-}
-
-static int check_format(struct sr_datadir *dir, const char *text, struct sr_err *err)
-{
-    static const char title[] = "strongroom data directory\n";
-    uint64_t format = 0;
-    uint64_t incompatible = 0;
-    uint64_t cluster = 0;
-    uint64_t member = 0;
-    uint64_t started = 0;
-    uint64_t removed = 0; /* absent in directories of version 0.1 */
-    if (strncmp(text, title, strlen(title)) != 0 || !read_field(text, "format", 10, &format)) {
-        return sr_err_set(err, SR_FORMAT, "%s/format is not a Strongroom format file", dir->path);
-    }
-    if (format > FORMAT_NUMBER) {
-        return sr_err_set(err, SR_FORMAT,
-                          "data_dir %s has format %" PRIu64
-                          ", written by a newer version; this one knows up to %d",
-                          dir->path, format, FORMAT_NUMBER);
-    }
-    if (!is_whole(text) || format < 1 || !read_field(text, "compatible", 16, &dir->compatible) ||
-        !read_field(text, "incompatible", 16, &incompatible) ||
-        !read_field(text, "cluster", 16, &cluster) || !read_field(text, "member", 16, &member) ||
-        !read_field(text, "started", 10, &started)) {
-        return sr_err_set(err, SR_CORRUPT, "%s/format is cut or damaged", dir->path);
-    }
-    if (incompatible != 0) {
-        return sr_err_set(err, SR_FORMAT,
-                          "data_dir %s uses features 0x%" PRIx64 " that this version does not know",
-                          dir->path, incompatible);
-    }
-    if (cluster != dir->cluster_id) {
-        const char *name = strstr(text, NAME_FIELD);
-        name = name == NULL ? "?" : name + strlen(NAME_FIELD);
+    uint64_t member = sr_config_self(config)->id;
+    uint64_t cluster = dir->initial.count == 0
+                           ? config->cluster.id
+                           : sr_bootstrap_cluster_id(config->cluster.id, &dir->initial);
+    if (dir->cluster_id != cluster) {
         return sr_err_set(
             err, SR_REFUSED,
             "data_dir %s belongs to another cluster (%016" PRIx64
-            "; the configuration makes %016" PRIx64
             "): cluster.name or the names in cluster.members have changed since its first start, "
-            "as \"%.*s\". Change them back, or move it aside if that start was a mistake",
-            dir->path, cluster, dir->cluster_id, (int)strcspn(name, "\n"), name);
+            "as \"%s\". Change them back, or move it aside if that start was a mistake. To add "
+            "members, use strongroom member add",
+            dir->path, dir->cluster_id, dir->cluster_name);
     }
-    if (member != dir->member_id) {
+    if (dir->member_id != member) {
         return sr_err_set(err, SR_REFUSED,
                           "data_dir %s belongs to another member (%016" PRIx64
                           "; the configuration makes %016" PRIx64 "): check name and data_dir",
-                          dir->path, member, dir->member_id);
+                          dir->path, dir->member_id, member);
     }
-    dir->started = started != 0;
-    if (!read_field(text, "incarnation", 16, &dir->incarnation)) {
-        dir->incarnation = 0;
-    }
-    if (read_field(text, "removed", 10, &removed) && removed >= REMOVED_FOR_GOOD) {
+    if (dir->removed) {
         return sr_err_set(err, SR_REMOVED,
                           "data_dir %s is that of member %016" PRIx64
                           ", which was removed from the cluster and cannot come back; to use this "
@@ -187,37 +107,38 @@ static int check_format(struct sr_datadir *dir, const char *text, struct sr_err 
     return SR_OK;
 }
 
-/* ---- Creation and opening ---- */
-
-static int draw_incarnation(struct sr_datadir *dir, struct sr_err *err)
+/* Gives a new directory the identity that a join or a completed bootstrap has left in it. */
+static int take_identity(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
-    return getrandom(&dir->incarnation, sizeof(dir->incarnation), 0) == sizeof(dir->incarnation)
-               ? SR_OK
-               : sr_err_errno(err, SR_INTERNAL, errno, "draw a number");
-}
-
-/* The first versions drew no incarnation. */
-static int complete_format(struct sr_datadir *dir, struct sr_err *err)
-{
-    if (dir->incarnation != 0) {
-        return SR_OK;
+    struct sr_bootstrap_state state = {0};
+    if (config->cluster.joined && exists(dir->path, "joined")) {
+        return draw_incarnation(&dir->incarnation, err);
     }
-    int status = draw_incarnation(dir, err);
-    return status == SR_OK ? write_format(dir, err) : status;
+    int status = sr_bootstrap_file_read(dir->path, &state, err);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return status;
+    }
+    if (state.initial.count == 0) {
+        return sr_err_set(err, SR_CORRUPT, "data_dir %s is empty: its data was removed", dir->path);
+    }
+    dir->incarnation = state.incarnation;
+    dir->cluster_id = state.cluster_id;
+    dir->initial = state.initial;
+    return check_identity(dir, config, err);
 }
 
 /* A directory without a format file: it is new, or its creation was interrupted. */
-static int bootstrap(struct sr_datadir *dir, const char *keyring_path, const uint8_t *kek,
-                     struct sr_err *err)
+static int initialize(struct sr_datadir *dir, const struct sr_config *config,
+                      const char *keyring_path, const uint8_t *kek, struct sr_err *err)
 {
-    if (unlink(keyring_path) != 0 && errno != ENOENT) {
+    int status = take_identity(dir, config, err);
+    if (status == SR_OK && unlink(keyring_path) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", keyring_path);
     }
-    int status = draw_incarnation(dir, err);
     if (status == SR_OK) {
         status = sr_keyring_create(keyring_path, kek, dir->cluster_id, dir->member_id, err);
     }
-    return status != SR_OK ? status : write_format(dir, err);
+    return status != SR_OK ? status : sr_format_write(dir, err);
 }
 
 static int check_parts(const struct sr_datadir *dir, struct sr_err *err)
@@ -241,20 +162,20 @@ static int check_parts(const struct sr_datadir *dir, struct sr_err *err)
 }
 
 /* Whether a node may run on @dir. Only reads. SR_NOT_FOUND: it is new. */
-static int inspect(struct sr_datadir *dir, struct sr_err *err)
+static int inspect(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
-    char text[FORMAT_TEXT_MAX];
-    int status = read_format_text(dir, text, err);
+    int status = sr_format_read(dir, err);
     if (status == SR_NOT_FOUND &&
         (exists(dir->log_path, "vote") || exists(dir->state_path, "data.mdb"))) {
         return sr_err_set(err, SR_CORRUPT, "data_dir %s has data but no format file", dir->path);
     }
-    status = status == SR_OK ? check_format(dir, text, err) : status;
+    status = status == SR_OK ? check_identity(dir, config, err) : status;
     return status == SR_OK ? check_parts(dir, err) : status;
 }
 
-static int open_keyring(struct sr_datadir *dir, struct sr_kek_source source, struct sr_err *err)
+static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
+    struct sr_kek_source source = sr_config_kek(config);
     char path[PATH_MAX];
     struct sr_keks *keks = NULL;
     int status = join_path(path, dir->path, "keyring", err);
@@ -265,14 +186,16 @@ static int open_keyring(struct sr_datadir *dir, struct sr_kek_source source, str
     if (status != SR_OK) {
         return status;
     }
-    status = inspect(dir, err);
+    status = inspect(dir, config, err);
     if (status == SR_NOT_FOUND) {
-        status = bootstrap(dir, path, keks->keys[0], err);
+        status = initialize(dir, config, path, keks->keys[0], err);
     } else if (status == SR_OK) {
         status = complete_format(dir, err);
     }
     /* A process that died may have replaced the keyring without a sync. */
     status = status == SR_OK ? sr_file_sync_dir(dir->path, err) : status;
+    /* Otherwise a directory that loses its data could start again under the same incarnation. */
+    status = status == SR_OK ? sr_bootstrap_file_remove(dir->path, err) : status;
     if (status == SR_OK) {
         status = sr_keyring_unlock(path, keks, dir->cluster_id, dir->member_id, &dir->keyring, err);
     }
@@ -291,11 +214,10 @@ static int describe(const struct sr_config *config, struct sr_datadir *dir, stru
     return status == SR_OK ? join_path(dir->state_path, config->data_dir, "state", err) : status;
 }
 
-int sr_datadir_check(const struct sr_config *config, struct sr_err *err)
+int sr_datadir_check(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)
 {
-    struct sr_datadir dir;
-    int status = describe(config, &dir, err);
-    return status == SR_OK ? inspect(&dir, err) : status;
+    int status = describe(config, ret_dir, err);
+    return status == SR_OK ? inspect(ret_dir, config, err) : status;
 }
 
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)
@@ -306,7 +228,7 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
         (status = sr_datadir_lock(dir.path, &dir.lock_fd, err)) != SR_OK ||
         (status = make_dir(dir.log_path, err)) != SR_OK ||
         (status = make_dir(dir.state_path, err)) != SR_OK ||
-        (status = open_keyring(&dir, sr_config_kek(config), err)) != SR_OK) {
+        (status = open_keyring(&dir, config, err)) != SR_OK) {
         sr_datadir_close(&dir);
         return status;
     }
@@ -314,26 +236,39 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
     return SR_OK;
 }
 
+int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
+                               struct sr_bootstrap_state *ret, struct sr_err *err)
+{
+    struct sr_datadir dir;
+    int status = describe(config, &dir, err);
+    if (status != SR_OK || (status = make_dir(dir.path, err)) != SR_OK ||
+        (status = sr_datadir_lock(dir.path, ret_lock_fd, err)) != SR_OK) {
+        return status;
+    }
+    status = config->cluster.joined ? SR_OK : inspect(&dir, config, err);
+    if (status != SR_NOT_FOUND) {
+        return status == SR_OK ? SR_EXISTS : status;
+    }
+    status = sr_bootstrap_file_read(dir.path, ret, err);
+    if (status == SR_NOT_FOUND) {
+        *ret = (struct sr_bootstrap_state){0};
+        status = draw_incarnation(&ret->incarnation, err);
+    }
+    /* A process that died may have written the file without a sync, so it is written again. */
+    status = status == SR_OK ? sr_bootstrap_file_write(dir.path, ret, err) : status;
+    return status == SR_OK ? sync_name(dir.path, err) : status;
+}
+
 int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *ret_member_id,
                         struct sr_err *err)
 {
     struct sr_datadir dir = {.lock_fd = -1};
-    char text[FORMAT_TEXT_MAX];
     if (snprintf(dir.path, sizeof(dir.path), "%s", path) >= (int)sizeof(dir.path)) {
         return sr_err_set(err, SR_INVALID, "%s: path is too long", path);
     }
-    int status = read_format_text(&dir, text, err);
+    int status = sr_format_read(&dir, err);
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_NOT_FOUND, "there is no data directory of a node");
-    }
-    if (status == SR_OK) {
-        /* Expect the ids that it names, so that only the rest is checked. */
-        (void)read_field(text, "cluster", 16, &dir.cluster_id);
-        (void)read_field(text, "member", 16, &dir.member_id);
-        status = check_format(&dir, text, err);
-    }
-    if (status == SR_REMOVED) {
-        status = SR_OK; /* a node must not run on it; what it holds can be read */
     }
     *ret_cluster_id = dir.cluster_id;
     *ret_member_id = dir.member_id;
@@ -347,13 +282,13 @@ int sr_datadir_mark_started(struct sr_datadir *dir, struct sr_err *err)
         return SR_OK;
     }
     dir->started = true;
-    return write_format(dir, err);
+    return sr_format_write(dir, err);
 }
 
 int sr_datadir_mark_removed(struct sr_datadir *dir, struct sr_err *err)
 {
     dir->removed = true;
-    return write_format(dir, err);
+    return sr_format_write(dir, err);
 }
 
 int sr_datadir_mark_diverged(const struct sr_datadir *dir, const char *reason, struct sr_err *err)

@@ -4,6 +4,7 @@
  *
  *   DIR/format    what this is: format number, flags, cluster and member (clear text)
  *   DIR/lock      held while a node runs on it
+ *   DIR/bootstrap only before the directory is initialized (node/datadir/bootstrap_file.h)
  *   DIR/keyring   data keys, wrapped by the KEK
  *   DIR/log/      the Raft log (storage/raftlog/raftlog.h)
  *   DIR/state/    LMDB (storage/mvcc/store.h)
@@ -26,6 +27,7 @@
 #include <stdbool.h>
 
 #include "node/config/config.h"
+#include "node/datadir/bootstrap_file.h"
 #include "storage/keys/keyring.h"
 
 struct sr_datadir {
@@ -37,19 +39,27 @@ struct sr_datadir {
     uint64_t member_id;
     uint64_t compatible;  /* optional features of the format; unknown ones are kept */
     uint64_t incarnation; /* drawn when the directory was created: it tells directories apart */
-    bool started;         /* its log has been started before */
-    bool removed;         /* the cluster has removed its member: no node may run on it */
+    struct sr_incarnations initial; /* that bootstrapped the cluster; empty: this node joined */
+    bool started;                   /* its log has been started before */
+    bool removed;                   /* the cluster has removed its member: no node may run on it */
     int lock_fd;
     struct sr_keyring *keyring;
 };
 
-/* Create or open the directory of @config, take its lock, open its keyring with the KEK.
+/* Creates the directory of @config if it is missing, takes its lock, and gets its bootstrap state,
+ * which is durable on return. The caller closes *@ret_lock_fd if it was set, also after an error.
+ * SR_EXISTS (without @err): the node is part of a cluster. Otherwise as sr_datadir_open. */
+int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
+                               struct sr_bootstrap_state *ret, struct sr_err *err);
+/* Open the directory of @config, take its lock, open its keyring with the KEK. A new directory is
+ * initialized only after a join or a completed bootstrap.
  * SR_REFUSED (in use; another cluster's or member's), SR_REMOVED, SR_FORMAT (newer, or not ours),
  * SR_KEY, SR_CORRUPT (a part is missing), SR_IO. */
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err);
 /* The checks of sr_datadir_open that need neither lock nor key, with its errors. Only reads.
- * SR_NOT_FOUND (without @err): the directory is new. */
-int sr_datadir_check(const struct sr_config *config, struct sr_err *err);
+ * @ret_dir needs no close. SR_NOT_FOUND (without @err): the directory is new. */
+int sr_datadir_check(const struct sr_config *config, struct sr_datadir *ret_dir,
+                     struct sr_err *err);
 /* To which cluster and member the directory @path belongs, even if that member was removed. Only
  * reads. SR_NOT_FOUND, SR_FORMAT, SR_CORRUPT, SR_IO. */
 int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *ret_member_id,

@@ -32,6 +32,7 @@ struct sr_bulk {
     struct sr_buf out;
     struct sr_buf in;
     struct sr_arena arena;
+    const Strongroom__Hello *hello; /* in the arena */
     uint64_t asked_ms, answered_ms; /* our wall clock around the hello */
     uint64_t their_ms;              /* that of the other side in between; 0: not told */
 };
@@ -180,8 +181,14 @@ static int say_hello(struct sr_bulk *bulk, const struct sr_bulk_options *options
     }
     status = check_answer(options, &hello, answer.envelope, err);
     bulk->answered_ms = sr_clock_wall_ms();
-    bulk->their_ms = status == SR_OK ? answer.envelope->hello->wall_ms : 0;
+    bulk->hello = status == SR_OK ? answer.envelope->hello : NULL;
+    bulk->their_ms = status == SR_OK ? bulk->hello->wall_ms : 0;
     return status;
+}
+
+const Strongroom__Hello *sr_bulk_hello(const struct sr_bulk *bulk)
+{
+    return bulk->hello;
 }
 
 bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms)

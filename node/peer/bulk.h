@@ -34,6 +34,8 @@ struct sr_bulk_options {
  * other side says that we were removed, SR_LIMIT when it is busy, SR_REFUSED with its reason. */
 int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret,
                     struct sr_err *err);
+/* After that: the other side's hello. It is valid until the next sr_bulk_receive. */
+const Strongroom__Hello *sr_bulk_hello(const struct sr_bulk *bulk);
 /* After that: by how much our wall clock is at least ahead of the other side's (behind: negative).
  * A slow network never adds to it. False: the other side did not tell its time. */
 bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms);

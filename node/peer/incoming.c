@@ -167,11 +167,16 @@ static void accept_link(struct incoming *incoming, struct member *member,
 
 static void greet(struct incoming *incoming, const Strongroom__Hello *hello)
 {
+    struct sr_peers *peers = incoming->peers;
+    if (peers->events.respond != NULL) {
+        link_delegate_hello(peers, incoming->stream, hello);
+        incoming_close(incoming, false);
+        return;
+    }
     if (hello->purpose != STRONGROOM__HELLO__PURPOSE__LINK) {
         greet_bulk(incoming, hello);
         return;
     }
-    struct sr_peers *peers = incoming->peers;
     struct refusal refusal;
     struct member *member = link_check_hello(peers, hello, incoming->stream, &refusal);
     if (member == NULL) {

@@ -175,6 +175,19 @@ void link_fill_answer(const struct sr_peers *peers, Strongroom__Hello *answer,
 {
     fill_hello(peers, answer, asked->member_id, asked->session);
     answer->purpose = asked->purpose;
+    if (asked->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
+        answer->initial_incarnations = peers->initial_incarnations;
+        answer->n_initial_incarnations = peers->initial_incarnation_count;
+    }
+}
+
+void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
+                         const Strongroom__Hello *asked)
+{
+    Strongroom__Hello hello;
+    link_fill_answer(peers, &hello, asked);
+    peers->events.respond(peers->arg, sr_stream_peer_address(stream), asked, &hello);
+    send_hello(stream, &hello);
 }
 
 void link_answer_hello(const struct sr_peers *peers, struct sr_stream *stream,

@@ -63,6 +63,8 @@ static struct sr_peers *peers_new(const struct sr_peers_options *options)
     peers->self = options->self;
     peers->feature_level = options->feature_level;
     peers->incarnation = options->incarnation;
+    peers->initial_incarnations = options->initial_incarnations;
+    peers->initial_incarnation_count = options->initial_incarnation_count;
     sr_check(getrandom(&peers->process, sizeof(peers->process), 0) == sizeof(peers->process));
     peers->process |= 1; /* 0 would mean no process */
     peers->events = options->events;
@@ -128,7 +130,7 @@ int sr_peers_open(const struct sr_peers_options *options, struct sr_peers **ret,
         peers_free(peers);
         return status;
     }
-    sr_check(peers->events.on_link != NULL);
+    sr_check(peers->events.on_link != NULL || peers->events.respond != NULL);
     peers->references = 1; /* the listener */
     sr_check(uv_timer_init(peers->loop, &peers->tick) == 0);
     peers->tick.data = peers;

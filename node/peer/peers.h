@@ -62,6 +62,10 @@ struct sr_peer_events {
      * sr_bulk_is_stopped. @bulk is closed when it returns. May be NULL: then all are refused. */
     void (*on_bulk)(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,
                     uint64_t member);
+    /* Set by a node that is not part of a cluster yet, instead of the other events. Completes the
+     * @response to each hello, which came from @address. The connection is then closed. */
+    void (*respond)(void *arg, const char *address, const Strongroom__Hello *request,
+                    Strongroom__Hello *response);
 };
 
 struct sr_peers_options {
@@ -75,6 +79,9 @@ struct sr_peers_options {
     const struct sr_tls_files *tls;
     uint32_t feature_level;
     uint64_t incarnation; /* of this node's own data directory; 0: not known */
+    /* Reported to probes, so that a late initial member can complete its bootstrap. Borrowed. */
+    uint64_t *initial_incarnations;
+    size_t initial_incarnation_count;
     struct sr_peer_events events;
     void *arg;
 };

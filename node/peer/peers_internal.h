@@ -164,6 +164,8 @@ struct sr_peers {
     uint64_t self;
     uint32_t feature_level;
     uint64_t incarnation;
+    uint64_t *initial_incarnations;
+    size_t initial_incarnation_count;
     uint32_t process; /* drawn at the start: the first half of our sessions */
     struct sr_peer_events events;
     void *arg;
@@ -221,6 +223,9 @@ void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uin
                      uint64_t session);
 void link_answer_hello(const struct sr_peers *peers, struct sr_stream *stream,
                        const Strongroom__Hello *asked, const struct refusal *refusal);
+/* Send the response that events.respond makes to @asked. */
+void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
+                         const Strongroom__Hello *asked);
 /* Set the fields that every answer to @asked has. */
 void link_fill_answer(const struct sr_peers *peers, Strongroom__Hello *answer,
                       const Strongroom__Hello *asked);

@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import signal
 import socket
 import ssl
@@ -128,6 +129,7 @@ class Node:
         self.subjects = None  # erasure.subjects
         self.places = None  # peer.places
         self.administrators = None  # cluster.administrators
+        self.bootstrap_delay_ms = 0
         cluster.pki.node(name, self.address)
         subprocess.run([STRONGROOM, "keygen", "--out", self.kek_path], check=True,
                        capture_output=True)
@@ -172,6 +174,8 @@ class Node:
         members = [{"name": node.name, "zone": node.zone, "peer_address": node.peer_address,
                     "client_urls": [node.endpoint]} for node in nodes]
         config = {"name": self.cluster.name, "members": members}
+        if self.bootstrap_delay_ms is not None:
+            config["bootstrap_delay_ms"] = self.bootstrap_delay_ms
         if self.administrators:
             config["administrators"] = self.administrators
         return {**config, "join": self.join} if self.join else config
@@ -257,6 +261,18 @@ class Cluster:
         for node in self.nodes:
             node.start()
         self.wait_ready()
+
+    def bootstrap(self):
+        """Initializes all data directories, but elects no leader. The nodes are stopped afterward."""
+        configs = {node: node.config_path.read_text() for node in self.nodes}
+        for node, text in configs.items():
+            node.config_path.write_text(re.sub(r"election_timeout_ms: \d+", "election_timeout_ms: 60000", text))
+            node.start()
+        for node in self.nodes:
+            wait_for(node.status, f"{node.name} to bootstrap")
+        for node, text in configs.items():
+            node.kill()
+            node.config_path.write_text(text)
 
     def new_node(self, name, zone, token_file=None):
         """A node that asks those that run for its place; neither made there nor started here."""

@@ -227,6 +227,7 @@ def test_what_must_be_recorded_is_not_read_before_the_audit_begins(tmp_path):
     cluster = Cluster(tmp_path, 3)
     configure(cluster.nodes)
     try:
+        cluster.bootstrap()
         cluster.nodes[0].start()
         wait_for(cluster.nodes[0].status, "the node to answer")
         ask(cluster, "KV/Range", m.RangeRequest(key=b"other", serializable=True))

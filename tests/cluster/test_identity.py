@@ -18,9 +18,10 @@ def test_a_member_without_its_data_is_refused(cluster):
     node.kill()
     shutil.rmtree(node.data_dir)
     node.start()
-    reason = "came with another data directory than before"
-    for log in [node.log, *(other.log for other in others)]:
-        wait_for(lambda log=log: reason in log(), "the reason, on both sides")
+    reason = "its data directory is empty"
+    wait_for(lambda: "data_dir is empty, but a cluster exists" in node.log(), "the node to log why")
+    for other in others:
+        wait_for(lambda other=other: reason in other.log(), "the others to log why")
     assert cluster.get("k", nodes=others) == "v"
     cluster.put("k", "w", nodes=others)
     assert not cluster.can_read(node)
@@ -50,8 +51,8 @@ def test_a_member_without_its_data_elects_nobody(cluster, holder_restarts):
     go_on = pause(holder)
     lost.start()
     away.start()
-    wait_for(lambda: "came with another data directory than before" in away.log(),
-             "it to be refused by one that knows it from its own log only")
+    wait_for(lambda: "data_dir is empty, but a cluster exists" in lost.log(),
+             "it to learn of the cluster from the member that was away")
     time.sleep(3)  # many elections' worth
     for node in (lost, away):
         assert not cluster.can_read(node)

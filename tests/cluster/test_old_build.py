@@ -29,6 +29,7 @@ def old(tmp_path):
     for node in cluster.nodes:
         node.offsite = {"recovery_keys": [tmp_path / "recovery.pub"],
                         "targets": [{"name": "vault", "url": f"file://{tmp_path}/vault"}]}
+        node.bootstrap_delay_ms = None
         node.write_config()
     try:
         yield cluster

@@ -154,6 +154,7 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
 def test_a_member_that_lies_cannot_confirm_for_another(tmp_path):
     with closing(Cluster(tmp_path, 3)) as cluster:
         honest, away, liar = cluster.nodes
+        cluster.bootstrap()
         configure(honest, SEALERS)
         honest.start()
         wait_for(honest.status, "its port")

@@ -7,7 +7,7 @@ import subprocess
 import zlib
 
 import pytest
-from cluster import STRONGROOM, Cluster, to_yaml
+from cluster import STRONGROOM, Cluster, free_port, to_yaml
 
 
 def write_config(node, change):
@@ -217,6 +217,10 @@ def test_port_in_use(one_node):
     node = one_node.nodes[0]
     one_node.start()
     write_config(node, lambda c: c.update(data_dir=node.dir / "other-data"))
+    expect_exit(node, 1, "cannot start", "peer port", str(node.peer_port))
+    write_config(node, lambda c: (c.update(data_dir=node.dir / "other-data"),
+                                  c["peer"].update(listen=f"127.0.0.1:{free_port()}"),
+                                  c["admin"].update(listen=f"127.0.0.1:{free_port()}")))
     expect_exit(node, 1, "cannot start", "client port", str(node.client_port))
     one_node.still_serves()
 

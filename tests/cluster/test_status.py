@@ -9,6 +9,7 @@ from cluster import Cluster, wait_for
 
 def test_what_no_leader_has_told_is_null(tmp_path):
     with closing(Cluster(tmp_path, 3)) as cluster:
+        cluster.bootstrap()
         cluster.nodes[0].start()
         wait_for(cluster.nodes[0].status, "the node to answer")
         status = cluster.members()

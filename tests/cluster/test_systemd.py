@@ -32,6 +32,7 @@ def start_managed(node, manager):
 def ready(tmp_path):
     """One node of three, so without a majority, that has said that it is ready."""
     with closing(Cluster(tmp_path, 3)) as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        cluster.bootstrap()
         node = cluster.nodes[0]
         start_managed(node, manager)
         hear(manager, "READY=1")
@@ -46,6 +47,13 @@ def test_a_start_that_waits_keeps_asking_for_time(one_node):
         start_managed(node, manager)
         for _ in range(3):
             hear(manager, "EXTEND_TIMEOUT_USEC=")
+
+
+def test_a_node_that_waits_for_initial_members_lets_the_next_one_be_started(tmp_path):
+    with closing(Cluster(tmp_path, 3)) as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        start_managed(cluster.nodes[0], manager)
+        for word in "STATUS=waiting for all initial members", "READY=1", "WATCHDOG=1":
+            hear(manager, word)
 
 
 def test_a_stop_is_announced(ready):

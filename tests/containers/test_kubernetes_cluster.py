@@ -104,7 +104,7 @@ def test_a_new_certificate_needs_no_restart(kube):
 
 def test_a_lost_volume_holds_up_drains_until_it_is_rebuilt(kube):
     kube.run("kubectl delete pvc/data-records-n2-0 pod/records-n2-0")
-    kube.wait(f"kubectl logs {MEMBERS} --tail 100 | grep 'another data directory'")
+    kube.wait(f"kubectl logs {MEMBERS} --tail 100 | grep 'but a cluster exists'")
     kube.wait("kubectl wait --for jsonpath='{.status.containerStatuses[0].started}'=true pod/records-n2-0")
     assert "disruption budget" in kube.refusal(
         "kubectl drain node-a --delete-emptydir-data --dry-run=server --timeout 10s --pod-selector strongroom-member")

@@ -47,6 +47,7 @@ target_link_options(fuzz_pages PRIVATE -fsanitize=fuzzer)
 
 add_executable(fuzz_files fuzz_files.c scratch.c ../unit/node/net/test_pki.c
     ${CMAKE_SOURCE_DIR}/node/datadir/datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/lock.c
+    ${CMAKE_SOURCE_DIR}/node/datadir/format.c ${CMAKE_SOURCE_DIR}/node/datadir/bootstrap_file.c
     ${CMAKE_SOURCE_DIR}/node/datadir/joined.c ${CMAKE_SOURCE_DIR}/node/cluster/rejoin.c)
 target_include_directories(fuzz_files PRIVATE ../unit/node/net)
 target_link_libraries(fuzz_files PRIVATE sr_config sr_net sr_keys)

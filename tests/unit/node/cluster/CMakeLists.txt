@@ -1,3 +1,4 @@
+strongroom_test(bootstrap_rules test_bootstrap_rules.c sr_cluster)
 strongroom_test(compactor test_compactor.c sr_cluster)
 strongroom_test(zones test_zones.c sr_cluster)
 strongroom_test(token test_token.c sr_cluster)

@@ -1,4 +1,5 @@
-add_executable(test_node_datadir test_datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/lock.c)
+add_executable(test_node_datadir test_datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/lock.c
+    ${CMAKE_SOURCE_DIR}/node/datadir/format.c ${CMAKE_SOURCE_DIR}/node/datadir/bootstrap_file.c)
 target_link_libraries(test_node_datadir PRIVATE sr_config sr_keys PkgConfig::cmocka)
 add_test(NAME unit.node_datadir COMMAND test_node_datadir)
 set_tests_properties(unit.node_datadir PROPERTIES LABELS unit TIMEOUT 300)

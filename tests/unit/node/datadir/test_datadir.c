@@ -50,6 +50,13 @@ static void read_in(const struct fixture *fixture, const char *name, char *out, 
     fclose(file);
 }
 
+static void complete_bootstrap(const struct fixture *fixture)
+{
+    struct sr_bootstrap_state done = {.incarnation = 5, .initial = {1, {5}}};
+    done.cluster_id = sr_bootstrap_cluster_id(fixture->config.cluster.id, &done.initial);
+    assert_int_equal(sr_bootstrap_file_write(fixture->data_dir, &done, NULL), SR_OK);
+}
+
 static int set_up(void **state)
 {
     struct fixture *fixture = sr_zalloc(sizeof(*fixture));
@@ -66,6 +73,8 @@ static int set_up(void **state)
     fixture->config.cluster.members = &fixture->member;
     fixture->config.cluster.members_count = 1;
     *state = fixture;
+    assert_int_equal(mkdir(fixture->data_dir, 0700), 0);
+    complete_bootstrap(fixture);
     return 0;
 }
 
@@ -126,8 +135,9 @@ static void it_is_born_and_opens_again(void **state)
     struct sr_err err = {0};
     assert_int_equal(sr_datadir_open(&fixture->config, &dir, &err), SR_OK);
     assert_true(dir.started);
+    assert_int_equal(dir.incarnation, 5);
     struct stat info;
-    assert_int_equal(stat(fixture->data_dir, &info), 0);
+    assert_int_equal(stat(dir.log_path, &info), 0);
     assert_int_equal(info.st_mode & 0777, 0700);
     sr_datadir_close(&dir);
 }
@@ -181,11 +191,13 @@ static void compatible_features_are_kept(void **state)
     struct fixture *fixture = *state;
     char text[512];
     open_and_close(fixture, false);
-    write_format(fixture, "strongroom data directory\nformat=1\ncompatible=a9\nincompatible=0\n"
-                          "cluster=4d\nmember=b\nstarted=0\n");
+    read_in(fixture, "format", text, sizeof(text));
+    *strstr(text, "crc32=") = '\0';
+    strstr(text, "\ncompatible=0")[strlen("\ncompatible=")] = 'a';
+    write_format(fixture, text);
     open_and_close(fixture, true);
     read_in(fixture, "format", text, sizeof(text));
-    assert_non_null(strstr(text, "\ncompatible=a9\n"));
+    assert_non_null(strstr(text, "\ncompatible=a\n"));
     assert_non_null(strstr(text, "\nstarted=1\n"));
 }
 
@@ -255,7 +267,47 @@ static void a_creation_that_was_cut_short_is_begun_again(void **state)
     open_and_close(fixture, false);
     snprintf(path, sizeof(path), "%s/format", fixture->data_dir);
     assert_int_equal(unlink(path), 0);
+    complete_bootstrap(fixture); /* its file is removed only after the format file is written */
     open_and_close(fixture, false);
+}
+
+/* As for a restart within the process, after the files were deleted. */
+static void an_emptied_directory_is_not_initialized_again(void **state)
+{
+    struct fixture *fixture = *state;
+    char path[256];
+    open_and_close(fixture, false);
+    snprintf(path, sizeof(path), "%s/format", fixture->data_dir);
+    assert_int_equal(unlink(path), 0);
+    refused(fixture, SR_CORRUPT, "its data was removed");
+    fixture->config.cluster.joined = true;
+    refused(fixture, SR_CORRUPT, "its data was removed");
+}
+
+static void a_bootstrap_keeps_its_incarnation_and_detects_corruption(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_bootstrap_state first;
+    struct sr_bootstrap_state again;
+    struct stat info;
+    char path[256];
+    int lock_fd = -1;
+    snprintf(fixture->data_dir, sizeof(fixture->data_dir), "%s/new", fixture->dir);
+    assert_int_equal(sr_datadir_begin_bootstrap(&fixture->config, &lock_fd, &first, NULL), SR_OK);
+    close(lock_fd);
+    assert_int_equal(sr_datadir_begin_bootstrap(&fixture->config, &lock_fd, &again, NULL), SR_OK);
+    close(lock_fd);
+    assert_true(first.incarnation != 0 && again.incarnation == first.incarnation);
+    assert_int_equal(stat(fixture->data_dir, &info), 0);
+    assert_int_equal(info.st_mode & 0777, 0700);
+
+    complete_bootstrap(fixture);
+    snprintf(path, sizeof(path), "%s/bootstrap", fixture->data_dir);
+    assert_int_equal(stat(path, &info), 0);
+    for (off_t size = info.st_size - 1; size >= 0; size--) {
+        assert_int_equal(truncate(path, size), 0);
+        assert_int_equal(sr_bootstrap_file_read(fixture->data_dir, &again, NULL), SR_CORRUPT);
+    }
 }
 
 static void the_kek_must_fit_and_be_private(void **state)
@@ -285,6 +337,8 @@ int main(void)
         TEST(a_cut_format_file_is_refused),
         TEST(a_lost_part_is_a_loss),
         TEST(a_creation_that_was_cut_short_is_begun_again),
+        TEST(an_emptied_directory_is_not_initialized_again),
+        TEST(a_bootstrap_keeps_its_incarnation_and_detects_corruption),
         TEST(the_kek_must_fit_and_be_private),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Probes the other initial members in rounds, gives their responses to the bootstrap rules, and
+ * persists each change of the state before it reports or acts on it.
+ */
+#include "node/bootstrap.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "node/admin/renewal.h"
+#include "node/cluster/bootstrap_port.h"
+#include "node/cluster/bootstrap_rules.h"
+#include "node/cluster/initial_members.h"
+#include "node/datadir/datadir.h"
+#include "node/peer/bulk.h"
+#include "node/seal/sealed.h"
+#include "node/systemd.h"
+
+#define CONNECT_MS   3000
+#define PAUSE_MS_MIN 10
+#define PAUSE_MS_MAX 1000
+#define REMIND_MS    60000
+#define TEXT_BYTES   2048
+
+struct bootstrap {
+    const struct sr_config *config;
+    const atomic_bool *stop;
+    const struct sr_config_member *members[SR_MEMBERS_MAX];
+    struct sr_bootstrap_rules rules;
+    struct sr_bootstrap_state durable;
+    struct sr_bootstrap_shared shared;
+    struct sr_certificates *certificates;
+    struct sr_bootstrap_port *port;
+    struct sr_admin *admin;
+    uint64_t reported_ms;
+    pthread_mutex_t mutex;   /* the admin port's thread reads status */
+    char status[TEXT_BYTES]; /* why the node waits */
+};
+
+static uint64_t now_ms(void)
+{
+    return sr_clock_monotonic_ns() / 1000000;
+}
+
+static bool is_complete(const struct sr_bootstrap_state *state)
+{
+    return state->initial.count > 0;
+}
+
+/* ---- Ports ---- */
+
+static void explain(void *arg, struct sr_buf *page)
+{
+    struct bootstrap *bootstrap = arg;
+    pthread_mutex_lock(&bootstrap->mutex);
+    sr_buf_append(page, bootstrap->status, strlen(bootstrap->status));
+    pthread_mutex_unlock(&bootstrap->mutex);
+    sr_buf_append(page, "\n", 1);
+}
+
+static int renew_admin(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err)
+{
+    return sr_admin_renew_tls(arg, bundle, err);
+}
+
+static struct sr_tls_files tls_of(const struct bootstrap *bootstrap, enum sr_port port)
+{
+    return (struct sr_tls_files){.port = sr_certificates_port(bootstrap->certificates, port)};
+}
+
+static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    const struct sr_config *config = bootstrap->config;
+    struct sr_tls_bundle *bundles[SR_PORT_COUNT];
+    int status = sr_renewal_load(config, bundles, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    bootstrap->certificates = sr_certificates_new(bundles);
+    struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
+    status = sr_bootstrap_port_open(config, &tls, &bootstrap->shared, &bootstrap->port, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    tls = tls_of(bootstrap, SR_PORT_ADMIN);
+    struct sr_admin_options options = {.listen = config->admin.listen,
+                                       .tls = tls.port == NULL ? NULL : &tls,
+                                       .open_probes = config->admin.open_probes,
+                                       .node_name = config->name,
+                                       .zone = sr_config_self(config)->zone,
+                                       .cluster_name = config->cluster.name,
+                                       .explain_bootstrap = explain,
+                                       .arg = bootstrap};
+    sr_sealed_close_port();
+    if (sr_admin_start(&options, &bootstrap->admin, err) != SR_OK) {
+        return sr_err_prefix(err, "admin port");
+    }
+    struct sr_certificates_owner owner = {
+        .name = config->name, .renew_admin = renew_admin, .arg = bootstrap->admin};
+    sr_certificates_start(bootstrap->certificates, &owner);
+    return SR_OK;
+}
+
+static void close_ports(struct bootstrap *bootstrap)
+{
+    sr_certificates_stop(bootstrap->certificates);
+    sr_bootstrap_port_close(bootstrap->port);
+    sr_admin_stop(bootstrap->admin);
+    sr_certificates_free(bootstrap->certificates);
+}
+
+/* ---- Reporting ---- */
+
+/* Shows @text on the admin port and to systemd. Returns whether it is time to log it. */
+static bool set_status(struct bootstrap *bootstrap, const char *text)
+{
+    char message[TEXT_BYTES + 8];
+    if (strcmp(bootstrap->status, text) == 0 && now_ms() - bootstrap->reported_ms < REMIND_MS) {
+        return false;
+    }
+    pthread_mutex_lock(&bootstrap->mutex);
+    (void)snprintf(bootstrap->status, sizeof(bootstrap->status), "%s", text);
+    pthread_mutex_unlock(&bootstrap->mutex);
+    bootstrap->reported_ms = now_ms();
+    (void)snprintf(message, sizeof(message), "STATUS=%s", text);
+    sr_systemd_notify(message);
+    /* The operator may start the next member only after this start or unseal has returned. */
+    sr_sealed_answer(NULL);
+    sr_systemd_ready();
+    return true;
+}
+
+static void report_existing_cluster(struct bootstrap *bootstrap)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text),
+                   "data_dir is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_ADVICE,
+                   bootstrap->durable.cluster_id);
+    if (set_status(bootstrap, text)) {
+        sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a cluster exists",
+               "cluster=%016" PRIx64 " data_dir=%s advice=\"" SR_BOOTSTRAP_ADVICE "\"",
+               bootstrap->durable.cluster_id, bootstrap->config->data_dir);
+    }
+}
+
+static void report_missing(struct bootstrap *bootstrap, const char *missing)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text), "waiting for all initial members; missing: %.1900s",
+                   missing);
+    if (set_status(bootstrap, text)) {
+        sr_log(SR_LOG_WARN, "bootstrap", "waiting for all initial members",
+               "advice=\"start them, or see docs/operations/bootstrap.md\" missing=\"%s\"",
+               missing);
+    }
+}
+
+static void add_missing(char missing[TEXT_BYTES], const char *name, const char *reason)
+{
+    size_t used = strlen(missing);
+    (void)snprintf(missing + used, TEXT_BYTES - used, "%s%s (%.140s)", used > 0 ? ", " : "", name,
+                   reason);
+    for (char *c = missing + used; *c != '\0'; c++) { /* @reason may quote the other node */
+        if (*c < ' ' || *c == '"' || *c == '\\') {
+            *c = '?';
+        }
+    }
+}
+
+/* ---- Rounds ---- */
+
+/* Probes the member at @position, and adds it to @missing unless it can bootstrap. */
+static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT_BYTES])
+{
+    const struct sr_config_member *member = bootstrap->members[position];
+    struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
+    struct sr_bulk_options options = {.target_name = member->name,
+                                      .address = member->peer_address,
+                                      .purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
+                                      .feature_level = bootstrap->config->cluster.feature_level,
+                                      .connect_ms = CONNECT_MS,
+                                      .tls = &tls,
+                                      .stop = bootstrap->stop};
+    for (unsigned i = 0; i < bootstrap->config->peer.places_count; i++) {
+        const struct sr_config_place *place = &bootstrap->config->peer.places[i];
+        if (strcmp(place->name, member->name) == 0) {
+            options.address = place->peer_address;
+        }
+    }
+    struct sr_bulk *bulk = NULL;
+    struct sr_err err = {0};
+    const char *reason = err.text;
+    if (sr_bulk_connect(&options, &bulk, &err) == SR_OK) {
+        const Strongroom__Hello *response = sr_bulk_hello(bulk);
+        bool is_other =
+            response->config_id == bootstrap->rules.config_id && response->member_id != member->id;
+        reason = is_other ? "another initial member listens at its address"
+                          : sr_bootstrap_saw_member(&bootstrap->rules, position, response);
+    }
+    if (reason != NULL) {
+        add_missing(missing, member->name, reason);
+    }
+    sr_bulk_close(bulk);
+}
+
+static int persist(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    const struct sr_bootstrap_state *state = &bootstrap->rules.state;
+    sr_bootstrap_saw_cluster(&bootstrap->rules, bootstrap->shared.dialed_by);
+    bootstrap->shared.cluster_id = state->cluster_id;
+    if (state->cluster_id == bootstrap->durable.cluster_id &&
+        is_complete(state) == is_complete(&bootstrap->durable)) {
+        return SR_OK;
+    }
+    int status = sr_bootstrap_file_write(bootstrap->config->data_dir, state, err);
+    if (status == SR_OK) {
+        bootstrap->durable = *state;
+    }
+    return status;
+}
+
+/* @may_create: cluster.bootstrap_delay_ms has elapsed. */
+static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err *err)
+{
+    struct sr_bootstrap_rules *rules = &bootstrap->rules;
+    char missing[TEXT_BYTES] = "";
+    /* Evidence is reported one round late: it may be of a cluster that includes this node. */
+    bool had_evidence = rules->state.cluster_id != 0;
+    int status = persist(bootstrap, err);
+    for (size_t i = 0; i < rules->member_count && status == SR_OK; i++) {
+        if (i != rules->self && !is_complete(&rules->state)) {
+            probe(bootstrap, i, missing);
+            status = persist(bootstrap, err);
+        }
+    }
+    if (status == SR_OK && may_create && !*bootstrap->stop) {
+        sr_bootstrap_end_round(rules);
+        status = persist(bootstrap, err);
+    }
+    if (status != SR_OK || is_complete(&rules->state) || *bootstrap->stop) {
+        return status;
+    }
+    if (had_evidence) {
+        report_existing_cluster(bootstrap);
+    } else if (missing[0] != '\0' && rules->state.cluster_id == 0) {
+        report_missing(bootstrap, missing);
+    }
+    return SR_OK;
+}
+
+static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    uint64_t start_ms = now_ms();
+    for (;;) {
+        uint64_t waited_ms = now_ms() - start_ms;
+        bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms;
+        bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
+        int status = run_round(bootstrap, may_create, err);
+        if (status != SR_OK || is_complete(&bootstrap->durable)) {
+            return status;
+        }
+        uint64_t pause_ms = PAUSE_MS_MIN + waited_ms / 16;
+        if (!sr_clock_sleep(pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX, bootstrap->stop)) {
+            status = persist(bootstrap, err);
+            return status == SR_OK ? SR_CLOSED : status;
+        }
+    }
+}
+
+static int run(struct bootstrap *bootstrap, struct sr_err *err)
+{
+    const struct sr_config *config = bootstrap->config;
+    struct sr_bootstrap_rules *rules = &bootstrap->rules;
+    rules->config_id = config->cluster.id;
+    rules->member_count = sr_initial_members_sort(config, bootstrap->members);
+    while (bootstrap->members[rules->self] != sr_config_self(config)) {
+        rules->self++;
+    }
+    rules->state = bootstrap->durable;
+    bootstrap->shared.cluster_id = rules->state.cluster_id;
+    sr_log(SR_LOG_INFO, "bootstrap", "data_dir is empty; looking for an existing cluster",
+           "initial_members=%zu delay_ms=%u", rules->member_count,
+           config->cluster.bootstrap_delay_ms);
+    int status = open_ports(bootstrap, err);
+    status = status == SR_OK ? run_rounds(bootstrap, err) : status;
+    close_ports(bootstrap);
+    if (status == SR_OK) {
+        sr_log(SR_LOG_INFO, "bootstrap", "bootstrapped a new cluster", "cluster=%016" PRIx64,
+               rules->state.cluster_id);
+    }
+    return status;
+}
+
+int sr_bootstrap(const struct sr_config *config, const atomic_bool *stop, struct sr_err *err)
+{
+    struct bootstrap bootstrap = {.config = config,
+                                  .stop = stop,
+                                  .mutex = PTHREAD_MUTEX_INITIALIZER,
+                                  .status = "looking for an existing cluster"};
+    int lock_fd = -1;
+    int status = sr_datadir_begin_bootstrap(config, &lock_fd, &bootstrap.durable, err);
+    if (status == SR_OK && !is_complete(&bootstrap.durable)) {
+        status = run(&bootstrap, err);
+    }
+    if (lock_fd >= 0) {
+        close(lock_fd);
+    }
+    return status == SR_EXISTS ? SR_OK : status;
+}

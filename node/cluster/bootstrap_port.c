@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs node/peer without other members, so that the limits on pending handshakes apply here too.
+ */
+#include "node/cluster/bootstrap_port.h"
+
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/log.h"
+#include "base/thread.h"
+#include "node/net/wake.h"
+#include "node/peer/peers.h"
+
+struct sr_bootstrap_port {
+    const struct sr_config *config;
+    struct sr_bootstrap_shared *shared;
+    uv_loop_t loop;
+    struct sr_wake stop;
+    struct sr_peers *peers;
+    pthread_t thread;
+};
+
+static void respond(void *arg, const char *address, const Strongroom__Hello *request,
+                    Strongroom__Hello *response)
+{
+    static char rejection[] = "its data directory is empty and is not part of a cluster; if it had "
+                              "data, bring that back or run strongroom rebuild";
+    struct sr_bootstrap_port *port = arg;
+    uint64_t none = 0;
+    if (request->cluster_id != 0 &&
+        atomic_compare_exchange_strong(&port->shared->dialed_by, &none, request->cluster_id)) {
+        sr_log(SR_LOG_INFO, "bootstrap", "a member of a running cluster connected",
+               "cluster=%016" PRIx64 " address=%s", request->cluster_id, address);
+    }
+    if (request->purpose == STRONGROOM__HELLO__PURPOSE__PROBE && request->member_id == 0) {
+        response->cluster_id = port->shared->cluster_id;
+        response->incarnation = port->shared->incarnation;
+        response->config_id = port->config->cluster.id;
+    } else {
+        response->refusal_code = STRONGROOM__HELLO__REFUSAL__BUSY;
+        response->refusal = rejection;
+    }
+}
+
+static void on_closed(void *arg)
+{
+    (void)arg; /* the loop returns when its last handle is closed */
+}
+
+static void on_stop(void *arg)
+{
+    struct sr_bootstrap_port *port = arg;
+    if (port->peers != NULL) {
+        sr_peers_close(port->peers, on_closed, NULL);
+    }
+    sr_wake_close(&port->stop);
+}
+
+static void *run(void *arg)
+{
+    struct sr_bootstrap_port *port = arg;
+    (void)uv_run(&port->loop, UV_RUN_DEFAULT);
+    return NULL;
+}
+
+static int listen_and_run(struct sr_bootstrap_port *port, const struct sr_tls_files *tls,
+                          struct sr_err *err)
+{
+    const struct sr_config_member *self = sr_config_self(port->config);
+    struct sr_peers_options options = {
+        .loop = &port->loop,
+        .self = self->id,
+        .members = &(struct sr_peer_member){self->id, self->name, self->peer_address, 0},
+        .member_count = 1,
+        .listen = port->config->peer.listen,
+        .tls = tls,
+        .feature_level = port->config->cluster.feature_level,
+        .events = {.respond = respond},
+        .arg = port,
+    };
+    if (!sr_wake_open(&port->stop, &port->loop, on_stop, port)) {
+        return sr_err_set(err, SR_LIMIT, "too few file descriptors");
+    }
+    int status = sr_peers_open(&options, &port->peers, err);
+    int failed = status == SR_OK ? sr_thread_start(&port->thread, run, port) : 0;
+    status = failed != 0 ? sr_err_errno(err, SR_LIMIT, failed, "start a thread") : status;
+    if (status != SR_OK) {
+        on_stop(port);
+        run(port);
+    }
+    return status;
+}
+
+int sr_bootstrap_port_open(const struct sr_config *config, const struct sr_tls_files *tls,
+                           struct sr_bootstrap_shared *shared, struct sr_bootstrap_port **ret,
+                           struct sr_err *err)
+{
+    struct sr_bootstrap_port *port = sr_zalloc(sizeof(*port));
+    port->config = config;
+    port->shared = shared;
+    int failed = uv_loop_init(&port->loop);
+    int status = failed != 0 ? sr_err_errno(err, SR_LIMIT, -failed, "create an event loop")
+                             : listen_and_run(port, tls, err);
+    if (status != SR_OK) {
+        sr_check(failed != 0 || uv_loop_close(&port->loop) == 0);
+        sr_free(port);
+        return sr_err_prefix(err, "peer port");
+    }
+    *ret = port;
+    return SR_OK;
+}
+
+void sr_bootstrap_port_close(struct sr_bootstrap_port *port)
+{
+    if (port == NULL) {
+        return;
+    }
+    sr_wake_send(&port->stop);
+    sr_check(pthread_join(port->thread, NULL) == 0);
+    sr_check(uv_loop_close(&port->loop) == 0);
+    sr_free(port);
+}

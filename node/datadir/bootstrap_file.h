@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * DIR/bootstrap: the durable state of an initial member whose data directory is not initialized yet
+ * (decision 0069). Initializing the directory moves the result to DIR/format and removes this file.
+ */
+#ifndef SR_NODE_DATADIR_BOOTSTRAP_FILE_H
+#define SR_NODE_DATADIR_BOOTSTRAP_FILE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/err.h"
+#include "proto/limits.h"
+
+/* The incarnations of the initial members, in the order of their member IDs. */
+struct sr_incarnations {
+    size_t count;
+    uint64_t values[SR_MEMBERS_MAX];
+};
+
+struct sr_bootstrap_state {
+    uint64_t incarnation;           /* of this data directory; never 0 */
+    uint64_t cluster_id;            /* the first cluster that this node saw or created; 0: none */
+    struct sr_incarnations initial; /* of that cluster; empty until this node is part of it */
+};
+
+/* Returns the ID, never 0, of the cluster that the data directories @initial bootstrap from the
+ * configuration with the hash @config_id. */
+uint64_t sr_bootstrap_cluster_id(uint64_t config_id, const struct sr_incarnations *initial);
+
+/* SR_NOT_FOUND (without @err), SR_CORRUPT, SR_IO. */
+int sr_bootstrap_file_read(const char *dir, struct sr_bootstrap_state *ret, struct sr_err *err);
+/* Both are durable when they return. SR_IO, SR_NO_SPACE. Removing a missing file succeeds. */
+int sr_bootstrap_file_write(const char *dir, const struct sr_bootstrap_state *state,
+                            struct sr_err *err);
+int sr_bootstrap_file_remove(const char *dir, struct sr_err *err);
+
+#endif

@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads and writes DIR/format. It is text with a checksum, and is replaced atomically.
+ */
+#include "node/datadir/format.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/crc32.h"
+#include "base/file.h"
+
+#define PATH_BYTES (PATH_MAX + 8) /* the kernel rejects a path that was truncated */
+/* The value of the field "removed". The first versions wrote 1, even if only one other member had
+ * said so. So 1 does not count. */
+#define REMOVED_FOR_GOOD 2
+#define FORMAT_NUMBER    1
+#define FORMAT_TEXT_MAX  1024
+#define NAME_FIELD       "\ncluster_name="
+#define CHECKSUM_LINE    "crc32=%08" PRIx32
+
+int sr_format_write(const struct sr_datadir *dir, struct sr_err *err)
+{
+    char text[FORMAT_TEXT_MAX];
+    char path[PATH_BYTES];
+    sr_check(dir->incarnation != 0);
+    snprintf(text, sizeof(text),
+             "strongroom data directory\n"
+             "format=%d\ncompatible=%" PRIx64 "\nincompatible=0\n"
+             "cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nincarnation=%016" PRIx64 NAME_FIELD
+             "%.63s\nremoved=%d\nstarted=%d\n",
+             FORMAT_NUMBER, dir->compatible, dir->cluster_id, dir->member_id, dir->incarnation,
+             dir->cluster_name, dir->removed ? REMOVED_FOR_GOOD : 0, dir->started);
+    size_t size = strlen(text);
+    for (size_t i = 0; i < dir->initial.count; i++) {
+        size += (size_t)snprintf(text + size, sizeof(text) - size, "initial%zu=%016" PRIx64 "\n", i,
+                                 dir->initial.values[i]);
+    }
+    snprintf(text + size, sizeof(text) - size, CHECKSUM_LINE "\n", sr_crc32(text, size));
+    snprintf(path, sizeof(path), "%s/format", dir->path);
+    return sr_file_replace(path, text, strlen(text), err);
+}
+
+/* SR_NOT_FOUND (without @err) when there is none. */
+static int read_format_text(const struct sr_datadir *dir, char *text, struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    snprintf(path, sizeof(path), "%s/format", dir->path);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 && errno == ENOENT) {
+        return SR_NOT_FOUND;
+    }
+    if (fd < 0) {
+        return sr_err_errno(err, SR_IO, errno, "open %s", path);
+    }
+    ssize_t size = read(fd, text, FORMAT_TEXT_MAX - 1);
+    int failed = size < 0 ? errno : 0;
+    close(fd);
+    if (failed != 0) {
+        return sr_err_errno(err, SR_IO, failed, "read %s", path);
+    }
+    text[size] = '\0';
+    return SR_OK;
+}
+
+/* The number behind "\n<name>=", up to the end of its line. */
+static bool read_field(const char *text, const char *name, int base, uint64_t *ret_value)
+{
+    char start[32];
+    snprintf(start, sizeof(start), "\n%s=", name);
+    const char *at = strstr(text, start);
+    if (at == NULL) {
+        return false;
+    }
+    char *end = NULL;
+    errno = 0;
+    *ret_value = strtoull(at + strlen(start), &end, base);
+    return errno == 0 && end != at + strlen(start) && *end == '\n';
+}
+
+/* The last line is the CRC-32 of those before it. */
+static bool is_whole(const char *text)
+{
+    char expected[32];
+    const char *last = strstr(text, "\ncrc32=");
+    if (last == NULL) {
+        return false;
+    }
+    last++;
+    snprintf(expected, sizeof(expected), CHECKSUM_LINE "\n", sr_crc32(text, (size_t)(last - text)));
+    return strcmp(last, expected) == 0;
+}
+
+static void read_initial(const char *text, struct sr_incarnations *ret)
+{
+    for (ret->count = 0; ret->count < SR_MEMBERS_MAX; ret->count++) {
+        char name[16];
+        snprintf(name, sizeof(name), "initial%zu", ret->count);
+        if (!read_field(text, name, 16, &ret->values[ret->count])) {
+            break;
+        }
+    }
+}
+
+static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
+{
+    static const char title[] = "strongroom data directory\n";
+    uint64_t format = 0;
+    uint64_t incompatible = 0;
+    uint64_t started = 0;
+    uint64_t removed = 0; /* absent in directories of version 0.1 */
+    if (strncmp(text, title, strlen(title)) != 0 || !read_field(text, "format", 10, &format)) {
+        return sr_err_set(err, SR_FORMAT, "%s/format is not a Strongroom format file", dir->path);
+    }
+    if (format > FORMAT_NUMBER) {
+        return sr_err_set(err, SR_FORMAT,
+                          "data_dir %s has format %" PRIu64
+                          ", written by a newer version; this one knows up to %d",
+                          dir->path, format, FORMAT_NUMBER);
+    }
+    if (!is_whole(text) || format < 1 || !read_field(text, "compatible", 16, &dir->compatible) ||
+        !read_field(text, "incompatible", 16, &incompatible) ||
+        !read_field(text, "cluster", 16, &dir->cluster_id) ||
+        !read_field(text, "member", 16, &dir->member_id) ||
+        !read_field(text, "started", 10, &started)) {
+        return sr_err_set(err, SR_CORRUPT, "%s/format is cut or damaged", dir->path);
+    }
+    if (incompatible != 0) {
+        return sr_err_set(err, SR_FORMAT,
+                          "data_dir %s uses features 0x%" PRIx64 " that this version does not know",
+                          dir->path, incompatible);
+    }
+    dir->started = started != 0;
+    dir->removed = read_field(text, "removed", 10, &removed) && removed >= REMOVED_FOR_GOOD;
+    if (!read_field(text, "incarnation", 16, &dir->incarnation)) {
+        dir->incarnation = 0;
+    }
+    read_initial(text, &dir->initial);
+    const char *name = strstr(text, NAME_FIELD);
+    name = name == NULL ? "?" : name + strlen(NAME_FIELD);
+    snprintf(dir->cluster_name, sizeof(dir->cluster_name), "%.*s", (int)strcspn(name, "\n"), name);
+    return SR_OK;
+}
+
+int sr_format_read(struct sr_datadir *dir, struct sr_err *err)
+{
+    char text[FORMAT_TEXT_MAX];
+    int status = read_format_text(dir, text, err);
+    return status == SR_OK ? parse(dir, text, err) : status;
+}
