@@ -1,8 +1,8 @@
 # The tests themselves are pytest's. This is preloaded into nodes to set their clocks.
 add_library(clock_shift MODULE clock_shift.c)
 # Makes the replicas differ, which nothing else does.
-add_executable(lose_entry lose_entry.c ${CMAKE_SOURCE_DIR}/node/datadir/datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/lock.c)
-target_link_libraries(lose_entry PRIVATE sr_config sr_archive)
+add_executable(lose_entry lose_entry.c)
+target_link_libraries(lose_entry PRIVATE sr_datadir)
 # Programs on libstrongroom, for test_library_*.py.
 add_executable(library_remote library_remote.c)
 target_link_libraries(library_remote PRIVATE strongroom_static sr_base PkgConfig::jansson)
