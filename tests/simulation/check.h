@@ -70,8 +70,8 @@ void check_outcome(struct member *member, const struct sr_outcome *outcome);
 /* A command in the log, seen for the first time. */
 void check_once_applied(struct world *world, uint64_t index, struct sr_bytes command);
 void check_once_outcome(struct world *world, const struct sr_outcome *outcome);
-/* Attempt @sequence was refused: it did not happen and will not. */
-void check_refused(struct world *world, uint64_t sequence);
+/* The attempt at @position was refused: it did not happen and will not. */
+void check_refused(struct world *world, uint64_t position);
 
 void check_storage_opened(struct member *member, const struct sr_raftlog_state *state);
 /* A snapshot takes the place of state and log. */

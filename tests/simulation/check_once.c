@@ -9,20 +9,18 @@
 #include "tests/simulation/check.h"
 #include "tests/simulation/world.h"
 
-static void refused_but_happened(struct world *world, uint64_t sequence)
+static void refused_but_happened(struct world *world, const struct attempt *attempt)
 {
-    const struct attempt *attempt = &world->history.attempts[sequence];
-    world_violate(world, "P3: attempt %llu of operation %llu happened at %llu, but was refused",
-                  (unsigned long long)sequence, (unsigned long long)attempt->op,
-                  (unsigned long long)attempt->applied_at);
+    world_violate(world, "P3: an attempt of operation %llu happened at %llu, but was refused",
+                  (unsigned long long)attempt->op, (unsigned long long)attempt->applied_at);
 }
 
-void check_refused(struct world *world, uint64_t sequence)
+void check_refused(struct world *world, uint64_t position)
 {
-    struct attempt *attempt = &world->history.attempts[sequence];
+    struct attempt *attempt = &world->history.attempts[position];
     attempt->state = OP_NEVER;
     if (attempt->applied_at != 0) {
-        refused_but_happened(world, sequence);
+        refused_but_happened(world, attempt);
     }
 }
 
@@ -34,37 +32,37 @@ void check_once_applied(struct world *world, uint64_t index, struct sr_bytes pac
     uint64_t sequence = command->sequence;
     uint64_t origin = command->origin;
     strongroom__command__free_unpacked(command, NULL);
-    if (origin == 0 || origin == LEASES_ORIGIN || origin == USERS_ORIGIN) {
-        return; /* leases and users have rules of their own */
+    if (origin == 0 || origin == USERS_ORIGIN) {
+        return; /* expiries and users have rules of their own */
     }
-    if (sequence >= history->attempt_count || history->attempts[sequence].origin != origin) {
+    struct attempt *attempt = history_find(history, origin, sequence);
+    if (attempt == NULL) {
         world_violate(world, "P3: entry %llu has a command that nobody sent",
                       (unsigned long long)index);
         return;
     }
-    struct attempt *attempt = &history->attempts[sequence];
     if (attempt->applied_at != 0) {
-        world_violate(world, "P3: attempt %llu is in the log at %llu and %llu",
-                      (unsigned long long)sequence, (unsigned long long)attempt->applied_at,
+        world_violate(world, "P3: an attempt of operation %llu is in the log at %llu and %llu",
+                      (unsigned long long)attempt->op, (unsigned long long)attempt->applied_at,
                       (unsigned long long)index);
     }
     attempt->applied_at = index;
     if (attempt->state == OP_NEVER) {
-        refused_but_happened(world, sequence);
+        refused_but_happened(world, attempt);
     }
 }
 
 void check_once_outcome(struct world *world, const struct sr_outcome *outcome)
 {
     struct history *history = &world->history;
-    if (outcome->origin == 0 || outcome->origin == LEASES_ORIGIN ||
-        outcome->origin == USERS_ORIGIN || outcome->sequence >= history->attempt_count) {
-        return; /* found already when the entry was looked at */
-    }
-    struct op *op = history_op(history, history->attempts[outcome->sequence].op);
-    if (outcome->error != SR_API_NONE) {
+    if (outcome->origin == 0 || outcome->origin == USERS_ORIGIN || outcome->error != SR_API_NONE) {
         return;
     }
+    const struct attempt *attempt = history_find(history, outcome->origin, outcome->sequence);
+    if (attempt == NULL || attempt->op == 0) {
+        return;
+    }
+    struct op *op = history_op(history, attempt->op);
     if (op->applied && op->applied_revision != outcome->revision) {
         world_violate(world, "P3: operation %llu takes effect at revisions %lld and %lld",
                       (unsigned long long)op->number, (long long)op->applied_revision,

@@ -156,6 +156,7 @@ static void check_leader(struct member *member, uint64_t term)
     if (check->leaders[term] == 0) {
         check->leaders[term] = member->id;
         check->reigns++;
+        faults_aim(member, STEP_ELECTED);
         world_trace(member->world, "member %zu leads in term %llu", member->at + 1,
                     (unsigned long long)term);
     } else if (check->leaders[term] != member->id) {

@@ -3,14 +3,8 @@
 
 #include <string.h>
 
-#include "base/alloc.h"
-#include "base/check.h"
-#include "proto/batch.h"
-#include "proto/command.pb-c.h"
 #include "tests/simulation/request.h"
 #include "tests/simulation/world.h"
-
-#define NETWORK_NS (2 * WORLD_MS)
 
 static size_t at_of(const struct world *world, const struct client *client)
 {
@@ -33,25 +27,12 @@ void clients_init(struct world *world)
     struct clients *clients = &world->clients;
     *clients = (struct clients){0};
     clients->count = 2 + world_random(world, CLIENTS_MAX - 1);
-    clients->think_ns = world_skewed(world, WORLD_MS, 200 * WORLD_MS);
+    clients->think_ns = world_skewed(world, 10 * WORLD_MS, 600 * WORLD_MS);
+    clients->compact_every = world_skewed(world, 8, 200);
     clients->value_bytes = (size_t)world_skewed(world, 1, 3000);
     for (size_t i = 0; i < clients->count; i++) {
         clients->list[i].member = world_random(world, world->count);
         clients->list[i].at_ns = world->now_ns + world_random(world, 500 * WORLD_MS);
-    }
-}
-
-static void drop_answer(struct client *client)
-{
-    sr_buf_close(&client->outcome.body);
-    sr_view_close(client->view);
-    client->view = NULL;
-}
-
-void clients_close(struct world *world)
-{
-    for (size_t i = 0; i < world->clients.count; i++) {
-        drop_answer(&world->clients.list[i]);
     }
 }
 
@@ -71,7 +52,6 @@ static void finish(struct world *world, struct client *client, enum op_state sta
     world_trace(world, "client %zu: operation %llu ends as %d at revision %lld",
                 at_of(world, client), (unsigned long long)op->number, (int)state,
                 (long long)op->revision);
-    drop_answer(client);
     set(client, CLIENT_IDLE, world->now_ns + world_random(world, 2 * clients->think_ns));
 }
 
@@ -82,20 +62,15 @@ static void go_elsewhere(struct world *world, struct client *client)
 
 static void try_again(struct world *world, struct client *client)
 {
-    drop_answer(client);
     if (world_chance(world, 2)) {
         go_elsewhere(world, client);
     }
-    set(client, CLIENT_AGAIN, world->now_ns + world_random(world, 200 * WORLD_MS));
+    set(client, CLIENT_AGAIN, world->now_ns + world_random(world, 500 * WORLD_MS));
 }
 
 /* It did not happen, and will not. */
-static void refused(struct world *world, struct client *client, bool attempted)
+static void refused(struct world *world, struct client *client)
 {
-    struct op *op = op_of(world, client);
-    if (attempted && op->kind < OP_READ) {
-        check_refused(world, client->sequence);
-    }
     if (client->with_id || world_chance(world, 2)) {
         try_again(world, client);
     } else {
@@ -108,7 +83,7 @@ static void lost(struct world *world, struct client *client)
 {
     struct op *op = op_of(world, client);
     if (op->kind < OP_READ) {
-        world->history.attempts[client->sequence].state = OP_UNKNOWN;
+        world->history.attempts[client->attempt].state = OP_UNKNOWN;
     }
     if (client->with_id) {
         try_again(world, client);
@@ -127,7 +102,7 @@ static enum op_kind draw_kind(struct world *world)
         OP_CAS,  OP_PAIR, OP_PAIR, OP_COUNT, OP_COUNT,  OP_COUNT,  OP_READ,
         OP_READ, OP_READ, OP_READ, OP_READ,  OP_SERIAL, OP_SERIAL,
     };
-    if (world_chance(world, 60)) {
+    if (world_chance(world, world->clients.compact_every)) {
         return OP_COMPACT;
     }
     return kinds[world_random(world, sizeof(kinds) / sizeof(kinds[0]))];
@@ -157,11 +132,10 @@ static void begin(struct world *world, struct client *client, enum op_kind kind)
     op->invoked_ns = world->now_ns;
     op->expected = op->kind == OP_CAS ? client->seen[op->key] : 0;
     client->with_id = op->kind == OP_COUNT || (op->kind < OP_READ && world_chance(world, 3));
-    client->at_revision = 0;
-    if (op->kind == OP_SERIAL && client->revision_seen > 1 && world_chance(world, 2)) {
-        uint64_t back = world_random(world, 50);
-        client->at_revision = client->revision_seen - (int64_t)back;
-        client->at_revision = client->at_revision < 1 ? 1 : client->at_revision;
+    op->value_bytes = world_random(world, world->clients.value_bytes);
+    if (op->kind == OP_COMPACT || (op->kind == OP_SERIAL && world_chance(world, 2))) {
+        int64_t back = (int64_t)world_skewed(world, 0, 40);
+        op->at_revision = client->revision_seen > back ? client->revision_seen - back : 1;
     }
     world_trace(world, "client %zu: operation %llu of kind %d on %s", op->client,
                 (unsigned long long)op->number, (int)op->kind, history_key(op->key));
@@ -171,218 +145,74 @@ static void begin(struct world *world, struct client *client, enum op_kind kind)
     set(client, CLIENT_AGAIN, world->now_ns);
 }
 
-static void propose(struct world *world, struct client *client, struct member *member)
-{
-    struct request_source source = {.origin = member->origin,
-                                    .sequence = client->sequence,
-                                    .caller = users_root(world),
-                                    .with_id = client->with_id,
-                                    .value_bytes = world_random(world, world->clients.value_bytes)};
-    int64_t back = (int64_t)world_random(world, 30);
-    source.revision = client->revision_seen > back ? client->revision_seen - back : 1;
-    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
-    proposal->origin = member->origin;
-    proposal->sequence = client->sequence;
-    request_pack(op_of(world, client), &source, &proposal->command);
-    member_propose(member, proposal);
-}
+/* ---- attempts ---- */
 
-static void read_linearizable(struct client *client, struct member *member)
+static void on_response(struct world *world, void *arg, const void *response)
 {
-    struct sr_read *read = sr_zalloc(sizeof(*read));
-    read->origin = member->origin;
-    read->sequence = client->sequence;
-    member_read(member, read);
-}
-
-static void send_request(struct world *world, struct client *client, struct member *member)
-{
-    const struct op *op = op_of(world, client);
-    struct sr_err err;
-    client->sequence = history_attempt(&world->history, op->number, member->origin);
-    set(client, CLIENT_WAITS,
-        world->now_ns + 2000 * WORLD_MS + world_random(world, 6000 * WORLD_MS));
-    if (op->kind == OP_SERIAL) {
-        sr_check(sr_view_open(member->store, &client->view, &err) == SR_OK);
-        set(client, CLIENT_SERVE, world->now_ns + world_random(world, 50 * WORLD_MS));
-    } else if (op->kind == OP_READ) {
-        read_linearizable(client, member);
-    } else {
-        propose(world, client, member);
-    }
-}
-
-static void attempt(struct world *world, struct client *client)
-{
-    struct member *member = &world->members[client->member];
-    if (member->alive && member->paused && !world_chance(world, 4)) {
-        set(client, CLIENT_QUEUES, world->now_ns + 5000 * WORLD_MS);
-    } else if (!member->alive || member->paused || member->failed || member->disk.cut_came) {
-        go_elsewhere(world, client);
-        refused(world, client, false);
-    } else {
-        send_request(world, client, member);
-    }
-}
-
-/* ---- answers ---- */
-
-static struct client *who_waits(struct world *world, uint64_t sequence)
-{
-    for (size_t i = 0; i < world->clients.count; i++) {
-        struct client *client = &world->clients.list[i];
-        if (client->state == CLIENT_WAITS && client->sequence == sequence) {
-            return client;
-        }
-    }
-    return NULL;
-}
-
-static void answer(struct world *world, struct client *client, enum sr_api_error error)
-{
-    client->error = error;
-    set(client, CLIENT_ANSWER, world->now_ns + world_random(world, NETWORK_NS));
-}
-
-void clients_answered(struct member *member, uint64_t sequence, enum sr_api_error error,
-                      uint64_t index)
-{
-    struct world *world = member->world;
-    struct client *client = who_waits(world, sequence);
-    if (client == NULL) {
-        return;
-    }
-    world_trace(world, "client %zu: answer %d, index %llu", at_of(world, client), (int)error,
-                (unsigned long long)index);
-    if (error != SR_API_NONE) {
-        answer(world, client, error);
-        return;
-    }
-    sr_check(op_of(world, client)->kind == OP_READ);
-    if (sr_store_applied_index(member->store) < index) {
-        world_violate(world, "member %zu lets a read at %llu through, but has applied %llu",
-                      member->at + 1, (unsigned long long)index,
-                      (unsigned long long)sr_store_applied_index(member->store));
-    }
-    set(client, CLIENT_SERVE, world->now_ns + world_random(world, WORLD_MS));
-}
-
-void clients_outcome(struct member *member, struct sr_outcome *outcome)
-{
-    struct client *client = who_waits(member->world, outcome->sequence);
-    if (client == NULL) {
-        return;
-    }
-    client->outcome = *outcome;
-    outcome->body = (struct sr_buf){0};
-    answer(member->world, client, SR_API_NONE);
-}
-
-static void answer_batch_early(struct member *member, const struct raft_entry *entry)
-{
-    struct sr_batch_reader batch;
-    struct sr_bytes packed;
-    struct sr_err err;
-    sr_check(sr_batch_open(&batch, entry->buf.base, entry->buf.len, &err) == SR_OK);
-    while (sr_batch_next(&batch, &packed)) {
-        Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
-        struct client *client = who_waits(member->world, command->sequence);
-        if (client != NULL && command->origin == member->origin &&
-            command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
-            client->outcome = (struct sr_outcome){0};
-            answer(member->world, client, SR_API_NONE);
-        }
-        strongroom__command__free_unpacked(command, NULL);
-    }
-}
-
-void clients_answer_early(struct member *member, const struct sr_core_op *op)
-{
-    for (unsigned i = 0; op->kind == SR_CORE_APPEND && i < op->count; i++) {
-        if (op->entries[i].type == RAFT_COMMAND) {
-            answer_batch_early(member, &op->entries[i]);
-        }
-    }
-}
-
-/* What the state said. */
-static void took_effect(struct world *world, struct client *client)
-{
+    struct client *client = arg;
     struct op *op = op_of(world, client);
-    const struct sr_outcome *outcome = &client->outcome;
-    op->revision = outcome->revision;
-    if (outcome->error != SR_API_NONE) {
-        if (op->kind != OP_COMPACT) {
-            world_violate(world, "operation %llu is answered with error %d",
-                          (unsigned long long)op->number, (int)outcome->error);
-        }
-    } else if (!request_unpack(op, (struct sr_bytes){outcome->body.data, outcome->body.size})) {
+    if (!request_take_response(op, response)) {
         world_violate(world, "operation %llu is answered as another kind of operation would be",
                       (unsigned long long)op->number);
     }
     if (op->revision > client->revision_seen) {
         client->revision_seen = op->revision;
     }
-    if (op->kind == OP_CAS || op->kind == OP_PUT) {
+    if (op->at_revision == 0 && op->kind != OP_DELETE) {
         client->seen[op->key] = op->wrote ? op->revision : op->found.mod_revision;
     }
     finish(world, client, OP_DONE);
 }
 
-static void arrives(struct world *world, struct client *client)
+static void on_error(struct world *world, void *arg, enum sr_api_error error, const char *text)
 {
-    switch (client->error) {
-    case SR_API_NONE:
-        took_effect(world, client);
-        break;
-    case SR_API_NO_LEADER:
-    case SR_API_TOO_MANY_REQUESTS:
-    case SR_API_STOPPED:
-    case SR_API_NO_SPACE:
-        refused(world, client, true);
-        break;
-    case SR_API_TIMED_OUT:
-    case SR_API_TIMED_OUT_LEADER:
+    struct client *client = arg;
+    const struct op *op = op_of(world, client);
+    bool is_out_of_range = error == SR_API_COMPACTED || error == SR_API_FUTURE_REVISION;
+    bool awaits_audit = op->kind >= OP_READ && strstr(text, "the audit has not begun") != NULL;
+    if (is_out_of_range && op->at_revision != 0) {
+        finish(world, client, OP_NEVER);
+    } else if (rpc_is_outcome_unknown(error)) {
         lost(world, client);
-        break;
-    default:
-        world_violate(world, "operation %llu is refused with %d", (unsigned long long)client->op,
-                      (int)client->error);
-        break;
+    } else if (rpc_is_transient(error) || awaits_audit) {
+        if (error != SR_API_USER_EMPTY) { /* that one is in the log, without an effect */
+            check_refused(world, client->attempt);
+        }
+        if (error == SR_API_STOPPED) {
+            go_elsewhere(world, client);
+        }
+        refused(world, client);
+    } else {
+        world_violate(world, "operation %llu fails: %s", (unsigned long long)op->number, text);
     }
 }
 
-/* ---- members come and go ---- */
-
-void clients_member_gone(struct world *world, struct member *member)
+static void attempt(struct world *world, struct client *client)
 {
-    for (size_t i = 0; i < world->clients.count; i++) {
-        struct client *client = &world->clients.list[i];
-        if (client->member != member->at || client->state == CLIENT_IDLE ||
-            client->state == CLIENT_AGAIN) {
-            continue;
-        }
-        if (client->state == CLIENT_ANSWER && world_chance(world, 2)) {
-            continue; /* it is on its way already */
-        }
-        if (client->state == CLIENT_QUEUES) {
-            try_again(world, client);
-        } else {
-            lost(world, client);
-        }
-    }
+    client->attempt = history_attempt(&world->history, client->op);
+    set(client, CLIENT_WAITS, WORLD_NEVER);
+    /* Some deadlines pass during a commit, and some after the member's own request timeout. */
+    uint64_t longest_ns = world_chance(world, 20) ? 50 * WORLD_MS : 12000 * WORLD_MS;
+    request_start(
+        world, &client->call, op_of(world, client),
+        (struct rpc_request){.member = client->member,
+                             .timeout_ns = world_skewed(world, longest_ns / 20, longest_ns),
+                             .request_id = client->with_id ? client->op : 0,
+                             .op = client->op,
+                             .attempt = client->attempt,
+                             .on_response = on_response,
+                             .on_error = on_error,
+                             .arg = client});
 }
 
 void clients_member_resumed(struct world *world, struct member *member)
 {
     for (size_t i = 0; i < world->clients.count; i++) {
         struct client *client = &world->clients.list[i];
-        /* Of all moments the best to ask one that does not know yet what it slept through. */
+        /* The member does not know yet what happened during its pause. */
         if (client->state == CLIENT_IDLE && !world->clients.leaving && world_chance(world, 2)) {
             begin(world, client, OP_READ);
             client->member = member->at;
-            attempt(world, client);
-        } else if (client->state == CLIENT_QUEUES && client->member == member->at) {
             attempt(world, client);
         }
     }
@@ -395,9 +225,7 @@ uint64_t clients_next(const struct world *world)
     uint64_t next = WORLD_NEVER;
     for (size_t i = 0; i < world->clients.count; i++) {
         const struct client *client = &world->clients.list[i];
-        bool rests = client->state == CLIENT_IDLE && world->clients.leaving;
-        bool frozen = client->state == CLIENT_SERVE && world->members[client->member].paused;
-        if (!rests && !frozen) {
+        if (client->state != CLIENT_IDLE || !world->clients.leaving) {
             world_earlier(&next, client->at_ns);
         }
     }
@@ -406,29 +234,10 @@ uint64_t clients_next(const struct world *world)
 
 static void act(struct world *world, struct client *client)
 {
-    switch (client->state) {
-    case CLIENT_IDLE:
-        if (!world->clients.leaving) {
-            begin(world, client, draw_kind(world));
-        }
-        break;
-    case CLIENT_AGAIN:
+    if (client->state == CLIENT_AGAIN) {
         attempt(world, client);
-        break;
-    case CLIENT_QUEUES:
-        try_again(world, client);
-        break;
-    case CLIENT_WAITS:
-        lost(world, client);
-        break;
-    case CLIENT_ANSWER:
-        arrives(world, client);
-        break;
-    case CLIENT_SERVE:
-        if (!world->members[client->member].paused) {
-            finish(world, client, clients_serve(world, client) ? OP_DONE : OP_NEVER);
-        }
-        break;
+    } else if (!world->clients.leaving) {
+        begin(world, client, draw_kind(world));
     }
 }
 

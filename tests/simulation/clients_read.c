@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads of clients, through views of the real store.
+ * Reads a key directly from the store of a member, for the checks at the end of a life.
  */
 #include <string.h>
 
@@ -35,37 +35,4 @@ bool clients_read_key(struct member *member, struct sr_view *view, size_t key, i
     sr_range_free(range);
     sr_buf_close(&body);
     return status == SR_OK;
-}
-
-static bool read_all(struct world *world, struct client *client, struct member *member)
-{
-    struct op *op = history_op(&world->history, client->op);
-    int64_t at = client->at_revision;
-    op->revision = at != 0 ? at : sr_view_revision(client->view);
-    return clients_read_key(member, client->view, op->key, at, &op->found) &&
-           (op->key != HISTORY_PAIR ||
-            clients_read_key(member, client->view, HISTORY_PAIR + 1, at, &op->other));
-}
-
-bool clients_serve(struct world *world, struct client *client)
-{
-    struct member *member = &world->members[client->member];
-    struct sr_err err;
-    if (client->view == NULL) {
-        sr_check(sr_view_open(member->store, &client->view, &err) == SR_OK);
-    }
-    if (client->at_revision > sr_view_revision(client->view)) {
-        client->at_revision = 0; /* this member is behind what the client has seen elsewhere */
-    }
-    struct op *op = history_op(&world->history, client->op);
-    if (!read_all(world, client, member)) {
-        return false;
-    }
-    if (client->at_revision == 0) {
-        client->seen[op->key] = op->found.mod_revision;
-    }
-    if (op->revision > client->revision_seen) {
-        client->revision_seen = op->revision;
-    }
-    return true;
 }

@@ -188,7 +188,7 @@ static int disk_sync(void *arg, int fd)
     bool lies = world_has_bug(disk->world, WORLD_BUG_LYING_DISK);
     if (!S_ISDIR(stat.st_mode)) {
         sync_file(file_of(disk, fd), lies);
-    } else if (!lies) {
+    } else {
         sync_names(disk);
     }
     return 0;

@@ -3,24 +3,30 @@
 
 #include "tests/simulation/world.h"
 
+#define AIM_PAUSE_NS (2000 * WORLD_MS)
+
 static const unsigned usual[FAULT_COUNT] = {
-    [FAULT_KILL] = 6,      [FAULT_POWER] = 5,     [FAULT_POWER_MID] = 8,  [FAULT_BLACKOUT] = 1,
-    [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,     [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
-    [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,     [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
-    [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4, [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 5,
-    [FAULT_SET_BACK] = 10,
+    [FAULT_KILL] = 6,      [FAULT_POWER] = 5,      [FAULT_POWER_MID] = 8,  [FAULT_BLACKOUT] = 1,
+    [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,      [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
+    [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,      [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
+    [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4,  [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 5,
+    [FAULT_SET_BACK] = 10, [FAULT_BUSY_LOOP] = 12,
 };
 
 void faults_init(struct world *world)
 {
     struct faults *faults = &world->faults;
-    *faults = (struct faults){.on = true};
+    *faults = (struct faults){.on = true, .aim_at_ns = WORLD_NEVER};
     for (size_t i = 0; i < FAULT_COUNT; i++) {
         unsigned factor = (unsigned)world_random(world, 4);
         faults->weights[i] = usual[i] * (i == FAULT_HEAL ? 2 : factor);
     }
-    faults->every_ns = world_skewed(world, 100 * WORLD_MS, 2000 * WORLD_MS);
-    faults->at_ns = world->now_ns + 1000 * WORLD_MS + world_random(world, 2000 * WORLD_MS);
+    for (size_t i = 0; i < STEP_COUNT; i++) {
+        faults->aim_odds[i] = (unsigned)world_random(world, 4) * (i == STEP_LEASE_EXPIRY ? 4 : 2);
+    }
+    faults->aim_odds[STEP_TRANSFER] /= 2; /* transfers are rare */
+    faults->every_ns = world_skewed(world, 300 * WORLD_MS, 5000 * WORLD_MS);
+    faults->at_ns = world->now_ns + 1000 * WORLD_MS + world_random(world, 5000 * WORLD_MS);
     for (size_t i = 0; i < world->count; i++) {
         faults->resume_at_ns[i] = WORLD_NEVER;
     }
@@ -39,7 +45,7 @@ static void pause_member(struct world *world, struct member *member)
         world_trace(world, "member %zu is paused", member->at + 1);
         member->paused = true;
         world->faults.resume_at_ns[member->at] =
-            world->now_ns + world_skewed(world, 20 * WORLD_MS, 8000 * WORLD_MS);
+            world->now_ns + world_skewed(world, 20 * WORLD_MS, 2 * WORLD_OUTAGE_NS);
     }
 }
 
@@ -51,6 +57,9 @@ static void resume(struct world *world, size_t at)
         world_trace(world, "member %zu goes on", at + 1);
         member->paused = false;
         clients_member_resumed(world, member);
+        if (!member->failed) {
+            member_api_resume(member);
+        }
     }
 }
 
@@ -76,6 +85,23 @@ static void slow_disk(struct world *world, struct member *member)
     member->pace.write_max_ns = slow ? world_skewed(world, 50 * WORLD_MS, 3000 * WORLD_MS)
                                      : world_skewed(world, 100000, 8 * WORLD_MS);
     world_trace(world, "member %zu: disk slow: %d", member->at + 1, slow);
+}
+
+static void roll_back(struct world *world, struct member *member)
+{
+    if (member->has_copy) {
+        crash(world, member, false);
+    } else {
+        member_copy_take(member);
+    }
+}
+
+static void stall_loop(struct world *world, struct member *member)
+{
+    if (runs(member)) {
+        member_loop_stall(&member->api.loops[world_random(world, member->api.loop_count)],
+                          world_skewed(world, 100 * WORLD_MS, 5000 * WORLD_MS));
+    }
 }
 
 static void move_leader(struct world *world, struct member *to)
@@ -125,7 +151,7 @@ static void do_link(struct world *world, enum fault fault, size_t a, size_t b)
         split(world);
         break;
     case FAULT_STALL:
-        network_stall(world, a, b, world_skewed(world, 20 * WORLD_MS, 5000 * WORLD_MS));
+        network_stall(world, a, b, world_skewed(world, 20 * WORLD_MS, WORLD_OUTAGE_NS));
         break;
     case FAULT_RESET:
         network_reset(world, a, b);
@@ -171,8 +197,11 @@ static void do_fault(struct world *world, enum fault fault, struct member *membe
         break;
     case FAULT_SET_BACK:
         if (world->forgetful < world->count) {
-            crash(world, &world->members[world->forgetful], false);
+            roll_back(world, &world->members[world->forgetful]);
         }
+        break;
+    case FAULT_BUSY_LOOP:
+        stall_loop(world, member);
         break;
     default:
         do_link(world, fault, member->at, world_random(world, world->count));
@@ -202,11 +231,49 @@ static size_t draw_member(struct world *world)
     return leader != WORLD_MEMBERS_MAX && world_chance(world, 3) ? leader : any;
 }
 
+/* ---- aimed faults ---- */
+
+void faults_aim(struct member *member, enum step step)
+{
+    struct world *world = member->world;
+    struct faults *faults = &world->faults;
+    /* The pause lets the cluster make progress between them. */
+    if (faults->on && faults->aim_at_ns == WORLD_NEVER && faults->aim_odds[step] != 0 &&
+        world->now_ns > faults->aimed_ns + AIM_PAUSE_NS &&
+        world_chance(world, faults->aim_odds[step])) {
+        world_trace(world, "a fault is aimed at step %d of member %zu", (int)step, member->at + 1);
+        faults->aim_member = member->at;
+        faults->aim_at_ns = world->now_ns + world_skewed(world, 0, 4 * world->network.delay_max_ns);
+    }
+}
+
+static void strike(struct world *world, enum fault fault, size_t at)
+{
+    world_trace(world, "fault %d at member %zu", (int)fault, at + 1);
+    world->faults.count++;
+    do_fault(world, fault, &world->members[at]);
+}
+
+/* Only faults that take effect at once, and that end by themselves. */
+static void strike_aimed(struct world *world)
+{
+    static const enum fault sudden[] = {FAULT_KILL,     FAULT_POWER,      FAULT_PAUSE,
+                                        FAULT_PAUSE,    FAULT_STALL,      FAULT_RESET,
+                                        FAULT_SET_BACK, FAULT_MOVE_LEADER};
+    struct faults *faults = &world->faults;
+    enum fault fault = sudden[world_random(world, sizeof(sudden) / sizeof(sudden[0]))];
+    faults->aim_at_ns = WORLD_NEVER;
+    faults->aimed_ns = world->now_ns;
+    faults->aimed++;
+    strike(world, fault, fault == FAULT_MOVE_LEADER ? world_any_member(world) : faults->aim_member);
+}
+
 /* ---- time ---- */
 
 uint64_t faults_next(const struct world *world)
 {
     uint64_t next = world->faults.on ? world->faults.at_ns : WORLD_NEVER;
+    world_earlier(&next, world->faults.aim_at_ns);
     for (size_t i = 0; i < world->count; i++) {
         world_earlier(&next, world->faults.resume_at_ns[i]);
     }
@@ -221,12 +288,12 @@ void faults_step(struct world *world)
             resume(world, i);
         }
     }
+    if (faults->aim_at_ns <= world->now_ns) {
+        strike_aimed(world);
+    }
     if (faults->on && faults->at_ns <= world->now_ns) {
         enum fault fault = draw(world);
-        size_t at = draw_member(world);
-        world_trace(world, "fault %d at member %zu", (int)fault, at + 1);
-        faults->count++;
-        do_fault(world, fault, &world->members[at]);
+        strike(world, fault, draw_member(world));
         faults->at_ns = world->now_ns + world_random(world, 2 * faults->every_ns);
     }
 }
@@ -234,6 +301,7 @@ void faults_step(struct world *world)
 void faults_end(struct world *world)
 {
     world->faults.on = false;
+    world->faults.aim_at_ns = WORLD_NEVER;
     network_heal(world);
     for (size_t i = 0; i < world->count; i++) {
         struct member *member = &world->members[i];

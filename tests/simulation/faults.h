@@ -7,9 +7,11 @@
 #define SR_TESTS_SIMULATION_FAULTS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct world;
+struct member;
 
 enum fault {
     FAULT_KILL,       /* the process dies */
@@ -28,8 +30,21 @@ enum fault {
     FAULT_FULL_DISK,  /* or space again */
     FAULT_DISK_ERROR, /* the next sync fails: the node stops */
     FAULT_MOVE_LEADER,
-    FAULT_SET_BACK, /* one member dies, and gets an older copy of its directory, or none */
+    FAULT_SET_BACK,  /* one member's directory is copied; if it was, it dies and gets the copy */
+    FAULT_BUSY_LOOP, /* a client loop does not run for a while, but the other threads do */
     FAULT_COUNT
+};
+
+/* Steps of the protocol at which faults are aimed. */
+enum step {
+    STEP_STARTED, /* rollback detection runs */
+    STEP_VOTED,
+    STEP_ELECTED,
+    STEP_TRANSFER, /* the leader has told its successor to start an election */
+    STEP_LEASE_EXPIRY,
+    STEP_CONFIGURED, /* a change of the voters is committed */
+    STEP_SNAPSHOT_SENT,
+    STEP_COUNT
 };
 
 struct faults {
@@ -39,11 +54,19 @@ struct faults {
     uint64_t at_ns;
     uint64_t resume_at_ns[8]; /* by member; UINT64_MAX: it is not paused */
     uint64_t count;
+    /* Aimed faults. */
+    unsigned aim_odds[STEP_COUNT]; /* one of so many steps gets a fault; 0: none does */
+    uint64_t aim_at_ns;            /* UINT64_MAX: none is pending */
+    size_t aim_member;
+    uint64_t aimed_ns; /* when the last one struck */
+    uint64_t aimed;
 };
 
 void faults_init(struct world *world);
 uint64_t faults_next(const struct world *world);
 void faults_step(struct world *world);
+/* @member is at @step. Perhaps schedule a fault there, within the time of a round trip. */
+void faults_aim(struct member *member, enum step step);
 /* No more of it: everything is whole again, and who is down starts. */
 void faults_end(struct world *world);
 /* The power of all members goes. */

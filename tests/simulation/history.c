@@ -28,7 +28,7 @@ struct op *history_op(struct history *history, uint64_t number)
     return &history->ops[number - 1];
 }
 
-uint64_t history_attempt(struct history *history, uint64_t op, uint64_t origin)
+uint64_t history_attempt(struct history *history, uint64_t op)
 {
     if (history->attempt_count == history->attempt_capacity) {
         history->attempt_capacity =
@@ -36,8 +36,26 @@ uint64_t history_attempt(struct history *history, uint64_t op, uint64_t origin)
         history->attempts =
             sr_realloc(history->attempts, history->attempt_capacity * sizeof(*history->attempts));
     }
-    history->attempts[history->attempt_count] = (struct attempt){.op = op, .origin = origin};
+    history->attempts[history->attempt_count] = (struct attempt){.op = op};
     return history->attempt_count++;
+}
+
+void history_proposed(struct history *history, uint64_t attempt, uint64_t origin, uint64_t sequence)
+{
+    sr_check(history->attempts[attempt].origin == 0); /* a call proposes one write */
+    history->attempts[attempt].origin = origin;
+    history->attempts[attempt].sequence = sequence;
+}
+
+struct attempt *history_find(struct history *history, uint64_t origin, uint64_t sequence)
+{
+    for (size_t i = history->attempt_count; i > 0; i--) {
+        struct attempt *attempt = &history->attempts[i - 1];
+        if (attempt->sequence == sequence && attempt->origin == origin) {
+            return attempt;
+        }
+    }
+    return NULL;
 }
 
 const char *history_key(size_t key)

@@ -18,7 +18,6 @@ enum op_kind {
     OP_PAIR,    /* two keys in one transaction: never seen apart */
     OP_COUNT,   /* a put whose effects its key's version counts; always with a request id */
     OP_COMPACT, /* forget what is superseded */
-    OP_CLUSTER, /* the operator's: nobody waits for it */
     OP_READ,    /* linearizable */
     OP_SERIAL   /* what one member has, at a revision */
 };
@@ -53,6 +52,8 @@ struct op {
     uint64_t returned_ns;
     int64_t revision;         /* of the answer's header; 0: the answer has none */
     bool wrote;               /* at that revision, which is its own */
+    size_t value_bytes;       /* of padding */
+    int64_t at_revision;      /* of a compaction or a read; 0: the newest */
     int64_t expected;         /* CAS: mod_revision */
     struct found found;       /* reads, and a CAS that failed */
     struct found other;       /* a read of the pair: its second key */
@@ -60,10 +61,11 @@ struct op {
     bool applied;
 };
 
-/* A command on its way; its sequence is its place. */
+/* One call of an operation, or any other command that a member proposes. */
 struct attempt {
-    uint64_t op;
-    uint64_t origin;
+    uint64_t op;     /* 0: none */
+    uint64_t origin; /* of its command; 0: it was not proposed */
+    uint64_t sequence;
     enum op_state state;
     uint64_t applied_at; /* index */
 };
@@ -81,7 +83,13 @@ void history_close(struct history *history);
 /* The pointer is good until the next one is added. Number 0 is nobody's. */
 struct op *history_add(struct history *history, enum op_kind kind);
 struct op *history_op(struct history *history, uint64_t number);
-uint64_t history_attempt(struct history *history, uint64_t op, uint64_t origin);
+/* Add an attempt, and return its position. */
+uint64_t history_attempt(struct history *history, uint64_t op);
+/* A member proposes the command of @attempt. */
+void history_proposed(struct history *history, uint64_t attempt, uint64_t origin,
+                      uint64_t sequence);
+/* The attempt that has this command, or NULL. */
+struct attempt *history_find(struct history *history, uint64_t origin, uint64_t sequence);
 /* The name of key @key, as etcd sees it. */
 const char *history_key(size_t key);
 bool op_writes(const struct op *op); /* if it takes effect */

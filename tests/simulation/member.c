@@ -11,27 +11,38 @@
 #include "tests/simulation/keys.h"
 #include "tests/simulation/world.h"
 
-#define TICK_NS     (25 * WORLD_MS)
-#define ELECTION_MS 300
-#define STOP_NS     (2000 * WORLD_MS)
-/* Longer than anybody is away: what is lost when one that is missed for longer has the only copy,
- * no rule can keep (decision 0025). */
-#define RECALL_MS    60000
+#define OWN_ORIGIN   UINT64_C(0x0a11) /* of commands that no client loop proposes */
+#define EPOCH_MS     UINT64_C(1800000000000)
 #define KEEP_FOREVER (UINT64_MAX / 2)
+
+static uint64_t tick_ns(const struct world *world)
+{
+    return world->config.peer.tick_ms * WORLD_MS;
+}
 
 /* ---- environment of the core ---- */
 
-static uint64_t env_now(void *arg)
+uint64_t member_clock_ns(const struct member *member)
 {
-    const struct member *member = arg;
     uint64_t now_ns = member->world->now_ns;
     int64_t drift = (int64_t)(now_ns / 1000000) * member->clock_drift_ppm;
     return now_ns + member->clock_offset_ns + (uint64_t)drift;
 }
 
+/* Wall clocks are up to two seconds apart. */
+uint64_t member_wall_ms(const struct member *member)
+{
+    return EPOCH_MS + member->world->now_ns / WORLD_MS + member->clock_offset_ns % 2000;
+}
+
+static uint64_t env_now(void *arg)
+{
+    return member_clock_ns(arg);
+}
+
 static uint64_t env_wall_ms(void *arg)
 {
-    return env_now(arg) / 1000000;
+    return member_wall_ms(arg);
 }
 
 static uint32_t env_random(void *arg)
@@ -60,10 +71,7 @@ static void env_answer(void *arg, uint64_t origin, uint64_t sequence, enum sr_ap
                        uint64_t index)
 {
     struct member *member = arg;
-    if (!member->alive || origin != member->origin) {
-        return; /* whom a dying process answers, nobody hears */
-    }
-    clients_answered(member, sequence, error, index);
+    sr_origins_answer(&member->api.origins, origin, sequence, error, index);
 }
 
 static void env_proposal_done(void *arg, struct sr_proposal *proposal)
@@ -75,14 +83,16 @@ static void env_proposal_done(void *arg, struct sr_proposal *proposal)
 
 static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error error)
 {
-    if (read->leases != NULL) {
-        leases_told(arg, read, error == SR_API_NONE);
-    } else if (read->origin == USERS_ORIGIN) {
-        users_read_done(arg, read, error == SR_API_NONE);
-    } else {
-        env_answer(arg, read->origin, read->sequence, error, read->index);
+    struct member *member = arg;
+    if (error == SR_API_NONE && sr_store_applied_index(member->store) < read->index) {
+        world_violate(member->world, "member %zu lets a read at %llu through, but has applied %llu",
+                      member->at + 1, (unsigned long long)read->index,
+                      (unsigned long long)sr_store_applied_index(member->store));
     }
-    sr_read_free(read);
+    if (read->origin == USERS_ORIGIN) {
+        users_read_done(member, read, error == SR_API_NONE);
+    }
+    sr_origins_answer_read(&member->api.origins, read, error);
 }
 
 /* ---- life ---- */
@@ -122,7 +132,8 @@ void member_init(struct member *member, struct world *world, size_t at)
     member->pace = (struct member_pace){.write_min_ns = 20000,
                                         .write_max_ns = world_skewed(world, 100000, 8 * WORLD_MS),
                                         .apply_max_ns = world_skewed(world, 10000, 5 * WORLD_MS),
-                                        .flush_max_ns = world_skewed(world, 100000, 60 * WORLD_MS)};
+                                        .flush_max_ns = world_skewed(world, 100000, 60 * WORLD_MS),
+                                        .wake_max_ns = world_skewed(world, 10000, 5 * WORLD_MS)};
     draw_sizes(member);
     member_snapshot_init(member);
     member_log_reset(member);
@@ -161,9 +172,9 @@ static bool start_core(struct member *member, const struct sr_raftlog_state *sta
         .member_count = roster_known(world, member->at, ids),
         .joins = member->at >= world->roster.initial_members,
         .recalls = true,
-        .recall_patience_ms = RECALL_MS,
-        .election_timeout_ms = ELECTION_MS,
-        .commit_delay_ms = 1,
+        .recall_patience_ms = world->rollback_timeout_ms,
+        .election_timeout_ms = world->config.peer.election_timeout_ms,
+        .commit_delay_ms = world->config.peer.commit_delay_ms,
         .log_state = *state,
         .log_bytes = sr_raftlog_disk_bytes(member->log),
         .log_keep_bytes = member->sizes.keep_bytes,
@@ -226,7 +237,6 @@ bool member_start(struct member *member)
     member->snapshot_at_ns = WORLD_NEVER;
     member->paused = false;
     member->runs++;
-    member->origin = member->id << 32 | member->runs;
     member->record = (struct roster_record){0};
     member->heard = (struct roster_record){0};
     member->curious = world_chance(world, 2);
@@ -243,7 +253,9 @@ bool member_start(struct member *member)
     }
     member->alive = true;
     member->access = sr_access_new();
-    member->tick_at_ns = world->now_ns + world_random(world, TICK_NS);
+    member->tick_at_ns = world->now_ns + world_random(world, tick_ns(world));
+    member_api_start(member);
+    faults_aim(member, STEP_STARTED);
     world_trace(
         world, "member %zu starts: entries %llu to %llu, state at %llu, term %llu", member->at + 1,
         (unsigned long long)state.first_index, (unsigned long long)state.last_index,
@@ -258,8 +270,7 @@ static void vanish(struct member *member)
 {
     struct world *world = member->world;
     member->alive = false; /* first: what the core says now, nobody hears */
-    clients_member_gone(world, member);
-    watchers_member_gone(member);
+    member_api_stop(member);
     sr_access_free(member->access);
     member_log_crash(member);
     sr_core_stop(member->core);
@@ -267,8 +278,10 @@ static void vanish(struct member *member)
     member_state_crash(member);
     network_leave(world, member->at);
     close_storage(member);
-    uint64_t longest = world->snapshots_wanted ? 6000 * WORLD_MS : 2000 * WORLD_MS;
+    /* Some outages are longer than every timeout. */
+    uint64_t longest = (world->snapshots_wanted ? 12000 : 4000) * WORLD_MS;
     member->start_at_ns = world->now_ns + world_skewed(world, 50 * WORLD_MS, longest);
+    member->start_at_ns += world->faults.on && world_chance(world, 12) ? WORLD_OUTAGE_NS : 0;
 }
 
 void member_crash(struct member *member, bool power)
@@ -292,10 +305,12 @@ void member_crash(struct member *member, bool power)
 void member_stop(struct member *member)
 {
     world_trace(member->world, "member %zu is to stop", member->at + 1);
+    member_api_drain(member);
     sr_core_step_down(member->core);
     sr_core_turn_end(member->core);
     member->stopping = true;
-    member->stop_at_ns = member->world->now_ns + STOP_NS;
+    member->stop_at_ns =
+        member->world->now_ns + 2 * WORLD_MS * member->world->config.peer.election_timeout_ms;
 }
 
 static void end_stop(struct member *member)
@@ -340,6 +355,22 @@ void member_propose(struct member *member, struct sr_proposal *proposal)
     sr_core_turn_end(member->core);
 }
 
+void member_propose_own(struct member *member, Strongroom__Command *command)
+{
+    char actor[] = "operator";
+    struct history *history = &member->world->history;
+    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    proposal->origin = command->origin = OWN_ORIGIN;
+    proposal->sequence = command->sequence = history_attempt(history, 0);
+    command->actor = actor;
+    command->wall_ms = member_wall_ms(member);
+    history_proposed(history, command->sequence, command->origin, command->sequence);
+    strongroom__command__pack(
+        command, sr_buf_extend(&proposal->command, strongroom__command__get_packed_size(command)));
+    command->actor = NULL;
+    member_propose(member, proposal);
+}
+
 void member_read(struct member *member, struct sr_read *read)
 {
     sr_core_read(member->core, read);
@@ -374,6 +405,7 @@ uint64_t member_next(const struct member *member)
         return WORLD_NEVER;
     }
     uint64_t next = member->tick_at_ns;
+    world_earlier(&next, member_api_next(member));
     world_earlier(&next, member->write_at_ns);
     world_earlier(&next, member->work_at_ns);
     world_earlier(&next, member->apply_at_ns);
@@ -386,7 +418,7 @@ uint64_t member_next(const struct member *member)
 static void tick(struct member *member)
 {
     /* As libuv's: a timer that is late fires once. */
-    member->tick_at_ns = member->world->now_ns + TICK_NS;
+    member->tick_at_ns = member->world->now_ns + tick_ns(member->world);
     sr_core_tick(member->core);
 }
 
@@ -411,6 +443,7 @@ static void end_failed(struct member *member)
 static void run_due(struct member *member)
 {
     uint64_t now_ns = member->world->now_ns;
+    member_api_step(member);
     if (member->tick_at_ns <= now_ns) {
         tick(member);
     }

@@ -4,6 +4,7 @@
  * own happens here as events of one.
  *
  *   member.c           life: start, stop, crash; the core and its environment; time
+ *   member_api.h       the client loops, with the real services
  *   member_log.c       the writer and its worker: groups, full disks, tasks, segments ahead
  *   member_copy.c      an older copy of its directory that comes back
  *   member_snapshot.c  snapshots for members beyond the log
@@ -14,10 +15,12 @@
 
 #include "node/consensus/core/core.h"
 #include "node/datadir/install.h"
+#include "proto/command.pb-c.h"
 #include "storage/mvcc/store.h"
 #include "storage/mvcc/view.h"
 #include "storage/state/users.h"
 #include "tests/simulation/disk.h"
+#include "tests/simulation/member_api.h"
 #include "tests/simulation/roster.h"
 
 #define MEMBER_MAP_BYTES ((size_t)256 * 1024 * 1024) /* of LMDB */
@@ -31,6 +34,7 @@ struct member_pace {
     uint64_t write_max_ns;
     uint64_t apply_max_ns;
     uint64_t flush_max_ns;
+    uint64_t wake_max_ns; /* of a client loop */
 };
 
 struct member {
@@ -60,8 +64,8 @@ struct member {
     struct sr_raftlog *log;
     struct sr_store *store;
     struct sr_access *access; /* as a client loop has one; only while it is alive */
-    uint64_t origin;          /* of commands taken in this run */
-    bool curious;             /* builds every answer, not only its own clients' */
+    struct member_api api;
+    bool curious; /* builds every answer, not only its own clients' */
     uint64_t tick_at_ns;
     struct member_pace pace;
     struct {
@@ -124,10 +128,16 @@ static inline bool member_serves(const struct member *member)
     return member->alive && !member->paused && !member->failed;
 }
 
+/* Its monotonic clock, and its wall clock. */
+uint64_t member_clock_ns(const struct member *member);
+uint64_t member_wall_ms(const struct member *member);
+
 /* Inputs of the core. */
 void member_receive(struct member *member, uint64_t from, const struct sr_frame *frame);
 void member_link(struct member *member, uint64_t to, bool up);
 void member_propose(struct member *member, struct sr_proposal *proposal);
+/* Propose @command as the controller does. No client waits for its result. */
+void member_propose_own(struct member *member, Strongroom__Command *command);
 void member_read(struct member *member, struct sr_read *read);
 void member_move_leader(struct member *member, uint64_t to);
 bool member_info(const struct member *member, struct sr_consensus_info *ret); /* false: not alive */
@@ -148,6 +158,8 @@ void member_log_crash(struct member *member);
 /* member_copy.c */
 /* Its process is gone: perhaps its directory is copied, or the copy put back. */
 void member_copy_crashed(struct member *member);
+/* Copy its directory, as a snapshot of the volume does, unless there is a copy. */
+void member_copy_take(struct member *member);
 void member_copy_close(struct member *member);
 
 /* member_snapshot.c */
@@ -163,6 +175,8 @@ int member_snapshot_install(struct member *member, const struct sr_store_options
 void member_state_env(struct sr_core_env *env);
 void member_state_reset(struct member *member);
 void member_state_apply(struct member *member);
+/* A client loop is running: perhaps apply entries or flush now, as the other threads may. */
+void member_state_preempt(struct member *member);
 void member_state_freeze(struct member *member);
 void member_state_flush(struct member *member);
 void member_state_flush_all(struct member *member);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An operator who puts an older copy of a member's directory back, or an empty one: the one member
- * of this life to whom that happens (struct world.forgetful).
+ * Rolls back the data directory of one member per life (struct world.forgetful) to an older copy.
+ * An empty directory is not simulated: it has a new incarnation, which the peer layer rejects.
  */
 #include <limits.h>
 #include <stdio.h>
@@ -15,10 +15,13 @@ static void path_of(const struct member *member, const char *name, char out[PATH
     snprintf(out, PATH_MAX, "%s/%s", member->dir, name);
 }
 
-static void take_copy(struct member *member)
+void member_copy_take(struct member *member)
 {
     char log[PATH_MAX];
     char state[PATH_MAX];
+    if (member->has_copy || member->runs == 0 || sr_incoming_is_complete(&member->place)) {
+        return;
+    }
     path_of(member, "old-log", log);
     path_of(member, "old-state", state);
     files_make_dir(log);
@@ -39,7 +42,6 @@ static void drop_copy(struct member *member)
     member->has_copy = false;
 }
 
-/* Without a copy: an empty directory. */
 static void put_back(struct member *member)
 {
     char path[PATH_MAX];
@@ -49,17 +51,14 @@ static void put_back(struct member *member)
     files_remove_dir(member->place.state_path);
     files_make_dir(member->disk.dir);
     files_make_dir(member->place.state_path);
-    if (member->has_copy) {
-        path_of(member, "old-log", path);
-        files_copy(path, member->disk.dir);
-        path_of(member, "old-state", path);
-        files_copy(path, member->place.state_path);
-    }
+    path_of(member, "old-log", path);
+    files_copy(path, member->disk.dir);
+    path_of(member, "old-state", path);
+    files_copy(path, member->place.state_path);
     disk_replaced(&member->disk);
     check_storage_set_back(member);
     member->world->set_backs++;
-    world_trace(member->world, "member %zu is set back to %s", member->at + 1,
-                member->has_copy ? "a copy" : "nothing");
+    world_trace(member->world, "member %zu is rolled back", member->at + 1);
 }
 
 void member_copy_crashed(struct member *member)
@@ -69,12 +68,12 @@ void member_copy_crashed(struct member *member)
         sr_incoming_is_complete(&member->place)) {
         return;
     }
-    if (!member->has_copy && !world_chance(world, 4)) {
-        take_copy(member);
+    if (!member->has_copy) {
+        member_copy_take(member);
         return;
     }
     put_back(member);
-    if (member->has_copy && world_chance(world, 2)) {
+    if (world_chance(world, 2)) {
         drop_copy(member);
     }
 }

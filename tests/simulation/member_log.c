@@ -5,6 +5,7 @@
  */
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/batch.h"
 #include "tests/simulation/world.h"
 
 #define FULL_RETRY_NS (1000 * WORLD_MS)
@@ -37,6 +38,9 @@ static int set_vote(void *arg, uint64_t term, uint64_t voted_for, struct sr_err 
         world_trace(member->world, "member %zu votes for %llu in term %llu", member->at + 1,
                     (unsigned long long)voted_for, (unsigned long long)term);
         check_storage_voted(member, term, voted_for);
+        if (voted_for != 0) {
+            faults_aim(member, STEP_VOTED);
+        }
     }
     return status;
 }
@@ -69,6 +73,32 @@ static void log_submit(void *arg, struct sr_core_op *op)
     }
     if (member->group == NULL) {
         begin_group(member);
+    }
+}
+
+/* The planted bug: the puts of @entry are acknowledged as if they had been applied. */
+static void answer_entry_early(struct member *member, const struct raft_entry *entry)
+{
+    struct sr_batch_reader batch;
+    struct sr_bytes packed;
+    struct sr_err err;
+    sr_check(sr_batch_open(&batch, entry->buf.base, entry->buf.len, &err) == SR_OK);
+    while (sr_batch_next(&batch, &packed)) {
+        Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
+        if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+            sr_origins_answer(&member->api.origins, command->origin, command->sequence, SR_API_NONE,
+                              0);
+        }
+        strongroom__command__free_unpacked(command, NULL);
+    }
+}
+
+static void answer_early(struct member *member, const struct sr_core_op *op)
+{
+    for (unsigned i = 0; op->kind == SR_CORE_APPEND && i < op->count; i++) {
+        if (op->entries[i].type == RAFT_COMMAND) {
+            answer_entry_early(member, &op->entries[i]);
+        }
     }
 }
 
@@ -154,7 +184,7 @@ static void give_back(struct member *member)
         unsigned count = op->kind == SR_CORE_APPEND ? op->count : 0;
         check_storage_written(member, index, count);
         if (world_has_bug(member->world, WORLD_BUG_EARLY_ANSWER)) {
-            clients_answer_early(member, op);
+            answer_early(member, op);
         }
         sr_core_op_done(member->core, op);
     }

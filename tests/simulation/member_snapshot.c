@@ -123,6 +123,7 @@ void member_snapshot_fetch(struct member *member)
                 member->snapshot_from + 1, status);
     if (status == SR_OK) {
         member->snapshot_due = true;
+        faults_aim(&world->members[member->snapshot_from], STEP_SNAPSHOT_SENT);
     } else if (status == SR_REFUSED) {
         sr_check(sr_incoming_discard(&member->place, &err) == SR_OK);
     } else if (status != SR_AGAIN && status != SR_NOT_FOUND && status != SR_LIMIT) {

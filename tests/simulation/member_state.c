@@ -41,6 +41,10 @@ static void env_apply(void *arg, uint64_t index, uint64_t term, uint32_t type, c
         member->apply_at_ns =
             member->world->now_ns + world_random(member->world, member->pace.apply_max_ns);
     }
+    member_api_race(member);
+    if (type == SR_ENTRY_CONFIGURATION) {
+        faults_aim(member, STEP_CONFIGURED);
+    }
 }
 
 static void env_apply_backlog(void *arg, size_t *ret_entries, size_t *ret_bytes)
@@ -88,15 +92,24 @@ static void freeze(struct member *member, bool force)
 static bool wanted(void *arg, uint64_t origin)
 {
     const struct member *member = arg;
-    return member->curious || origin == member->origin || origin == USERS_ORIGIN;
+    return member->curious || origin == USERS_ORIGIN ||
+           sr_origins_find(&member->api.origins, origin) != NULL;
 }
 
 static void deliver(void *arg, struct sr_outcome *outcome)
 {
     struct member *member = arg;
     check_outcome(member, outcome);
-    if (outcome->origin == member->origin) {
-        clients_outcome(member, outcome);
+    struct sr_mailbox *mailbox = sr_origins_find(&member->api.origins, outcome->origin);
+    if (mailbox != NULL) {
+        struct sr_answer *answer = sr_zalloc(sizeof(*answer));
+        answer->sequence = outcome->sequence;
+        answer->error = outcome->error;
+        answer->revision = outcome->revision;
+        answer->term = outcome->term;
+        answer->body = outcome->body;
+        outcome->body = (struct sr_buf){0};
+        sr_mailbox_post_always(mailbox, &answer->mail);
     } else if (outcome->origin == USERS_ORIGIN) {
         users_outcome(member, outcome);
     }
@@ -194,10 +207,12 @@ static void apply_one(struct member *member)
     free_entry(entry);
 }
 
-void member_state_apply(struct member *member)
+/* Apply at most @count entries. */
+static void apply_some(struct member *member, size_t count)
 {
-    member->apply_at_ns = WORLD_NEVER;
-    while (member->entries != NULL && !member->failed && !world_is_broken(member->world)) {
+    for (;
+         count > 0 && member->entries != NULL && !member->failed && !world_is_broken(member->world);
+         count--) {
         if (sr_store_is_full(member->store)) {
             freeze(member, false);
             break; /* the flush goes on with it */
@@ -205,8 +220,29 @@ void member_state_apply(struct member *member)
         apply_one(member);
         freeze(member, false);
     }
+    sr_store_ring(member->store);
+}
+
+void member_state_apply(struct member *member)
+{
+    member->apply_at_ns = WORLD_NEVER;
+    apply_some(member, SIZE_MAX);
     if (!member->failed) {
         sr_core_applied(member->core, sr_store_applied_index(member->store));
+    }
+}
+
+/* The core learns of the progress at apply_at_ns, as it would by mail. */
+void member_state_preempt(struct member *member)
+{
+    struct world *world = member->world;
+    if (member->apply_at_ns != WORLD_NEVER && member->entries != NULL && world_chance(world, 4)) {
+        world_trace(world, "member %zu preempts a client loop", member->at + 1);
+        world->preemptions++;
+        apply_some(member, 1 + world_random(world, member->entry_count));
+    }
+    if (member->flush_at_ns != WORLD_NEVER && !member->failed && world_chance(world, 16)) {
+        member_state_flush(member);
     }
 }
 
@@ -239,7 +275,7 @@ void member_state_flush(struct member *member)
 void member_state_flush_all(struct member *member)
 {
     struct sr_err err;
-    while (member->entries != NULL && !member->failed) {
+    while (member->entries != NULL && !member->failed && !world_is_broken(member->world)) {
         member_state_apply(member);
         if (member->entries != NULL) {
             member_state_flush(member);

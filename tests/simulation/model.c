@@ -94,7 +94,9 @@ static void put(struct model *model, const Etcdserverpb__PutRequest *request)
     }
     sr_check(request->key.len < sizeof(event.key));
     memcpy(event.key, request->key.data, request->key.len);
+    sr_check(!request->ignore_lease);
     if (find_key(model, request->key, &at)) {
+        event.value = request->ignore_value ? key_at(model, at)->value : event.value;
         event.previous = model->keys[at];
         event.created = key_at(model, at)->created;
         event.version = key_at(model, at)->version + 1;
@@ -133,16 +135,21 @@ static void delete_keys(struct model *model, const Etcdserverpb__DeleteRangeRequ
 static bool holds(const struct model *model, const Etcdserverpb__Compare *compare)
 {
     size_t at = 0;
-    sr_check(compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD &&
-             compare->result == ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL);
+    sr_check(compare->result == ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL);
     bool exists = find_key(model, compare->key, &at);
+    if (compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE) {
+        return compare->create_revision == (exists ? key_at(model, at)->created : 0);
+    }
+    sr_check(compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD);
     return compare->mod_revision == (exists ? key_at(model, at)->revision : 0);
 }
 
 static void transact(struct model *model, const Etcdserverpb__TxnRequest *txn)
 {
-    sr_check(txn->n_compare <= 1);
-    bool succeeds = txn->n_compare == 0 || holds(model, txn->compare[0]);
+    bool succeeds = true;
+    for (size_t i = 0; i < txn->n_compare; i++) {
+        succeeds = succeeds && holds(model, txn->compare[i]);
+    }
     for (size_t i = 0; i < (succeeds ? txn->n_success : txn->n_failure); i++) {
         const Etcdserverpb__RequestOp *op = succeeds ? txn->success[i] : txn->failure[i];
         if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
@@ -156,18 +163,22 @@ static void transact(struct model *model, const Etcdserverpb__TxnRequest *txn)
     }
 }
 
-static void change_lease(struct model *model, const Strongroom__LeaseChange *change, uint64_t term)
+static void change_lease(struct world *world, const Strongroom__LeaseChange *change, uint64_t term)
 {
+    struct model *model = &world->model;
     if (change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) {
         add_pair(&model->leases, change->grant->id, (int64_t)model->leases.count + 1);
+        leases_granted(world, change->grant->id);
         return;
     }
-    sr_check(change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE);
-    struct model_pair *lease = find_pair(&model->leases, change->expire->id);
-    if (lease != NULL && lease->value == (int64_t)change->expire->number &&
-        change->expire->term == term) {
+    bool revokes = change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE;
+    struct model_pair *lease =
+        find_pair(&model->leases, revokes ? change->revoke->id : change->expire->id);
+    if (lease != NULL && (revokes || (lease->value == (int64_t)change->expire->number &&
+                                      change->expire->term == term))) {
         delete_keys(model, NULL, lease->id);
         lease->value = 0;
+        leases_ended(world, lease->id, revokes);
     }
 }
 
@@ -178,8 +189,9 @@ static void compact(struct model *model, int64_t revision)
     }
 }
 
-static void execute(struct model *model, const Strongroom__Command *command, uint64_t term)
+static void execute(struct world *world, const Strongroom__Command *command, uint64_t term)
 {
+    struct model *model = &world->model;
     size_t before = model->event_count;
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
@@ -192,10 +204,16 @@ static void execute(struct model *model, const Strongroom__Command *command, uin
         transact(model, command->txn);
         break;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
-        change_lease(model, command->lease, term);
+        change_lease(world, command->lease, term);
         break;
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
         compact(model, command->compaction->revision);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_AUDIT:
+        if (command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND &&
+            world->audit.enabled_ns == 0) {
+            world->audit.enabled_ns = world->now_ns;
+        }
         break;
     default:
         break;
@@ -214,11 +232,18 @@ static int64_t execute_once(struct world *world, const Strongroom__Command *comm
     if (first != NULL) {
         return first->value;
     }
-    execute(model, command, term);
+    execute(world, command, term);
     if (has_id) {
         add_pair(&model->requests, id, model->revision);
     }
     return model->revision;
+}
+
+/* A member that does not know yet that authentication is enabled proposes commands without a user.
+ * Apply must reject them. */
+static bool lacks_user(const struct world *world, const Strongroom__Command *command)
+{
+    return world->users.rights.enabled && command->user != NULL && command->user->user[0] == 0;
 }
 
 void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
@@ -229,7 +254,7 @@ void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
         struct user_attempt *attempt = users_logged(world, command->sequence);
         attempt->revision =
             attempt->succeeds ? execute_once(world, command, term) : world->model.revision;
-    } else {
+    } else if (!lacks_user(world, command)) {
         execute_once(world, command, term);
     }
     strongroom__command__free_unpacked(command, NULL);

@@ -78,6 +78,9 @@ bool network_send(void *arg, uint64_t member, const Strongroom__Envelope *envelo
     }
     link->tail = frame;
     link->bytes += frame->size;
+    if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_TIMEOUT_NOW) {
+        faults_aim(world_chance(world, 2) ? sender : &world->members[member - 1], STEP_TRANSFER);
+    }
     world_trace(world, "send %zu>%zu message %d of %zu bytes", sender->at + 1, (size_t)member,
                 (int)envelope->message_case, frame->size);
     return true;

@@ -7,8 +7,13 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "proto/command.pb-c.h"
-#include "storage/mvcc/request_ids.h"
+
+/* A call that is about to start. */
+struct draft {
+    struct world *world;
+    struct rpc **handle;
+    struct rpc_request request;
+};
 
 static ProtobufCBinaryData text_of(char *text)
 {
@@ -30,46 +35,60 @@ static char *value_of(const struct op *op, size_t bytes)
     return text;
 }
 
-static void pack(const Strongroom__Command *command, struct sr_buf *ret)
+static void start(struct draft *draft, const char *path, const ProtobufCMessage *message,
+                  const ProtobufCMessageDescriptor *response)
 {
-    size_t size = strongroom__command__get_packed_size(command);
-    strongroom__command__pack(command, sr_buf_extend(ret, size));
+    draft->request.path = path;
+    draft->request.message = message;
+    draft->request.response = response;
+    rpc_start(draft->world, draft->handle, &draft->request);
 }
 
-static void pack_put(const struct op *op, Strongroom__Command *command, char *value,
-                     struct sr_buf *ret)
+static void start_txn(struct draft *draft, const Etcdserverpb__TxnRequest *txn)
+{
+    start(draft, "/etcdserverpb.KV/Txn", &txn->base, &etcdserverpb__txn_response__descriptor);
+}
+
+static void start_put(struct draft *draft, const struct op *op, char *value)
 {
     char key[8];
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     put.key = key_of(op->key, key);
     put.value = text_of(value);
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_PUT;
-    command->put = &put;
-    pack(command, ret);
+    start(draft, "/etcdserverpb.KV/Put", &put.base, &etcdserverpb__put_response__descriptor);
 }
 
-static void pack_delete(const struct op *op, Strongroom__Command *command, struct sr_buf *ret)
+static void start_delete(struct draft *draft, const struct op *op)
 {
     char key[8];
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     request.key = key_of(op->key, key);
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_DELETE_RANGE;
-    command->delete_range = &request;
-    pack(command, ret);
+    start(draft, "/etcdserverpb.KV/DeleteRange", &request.base,
+          &etcdserverpb__delete_range_response__descriptor);
 }
 
-static void pack_compact(const struct request_source *source, Strongroom__Command *command,
-                         struct sr_buf *ret)
+static void start_compact(struct draft *draft, const struct op *op)
 {
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
-    request.revision = source->revision;
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_COMPACTION;
-    command->compaction = &request;
-    pack(command, ret);
+    request.revision = op->at_revision;
+    start(draft, "/etcdserverpb.KV/Compact", &request.base,
+          &etcdserverpb__compaction_response__descriptor);
 }
 
-static void pack_cas(const struct op *op, Strongroom__Command *command, char *value,
-                     struct sr_buf *ret)
+static void start_read(struct draft *draft, const struct op *op)
+{
+    char key[8];
+    char end[] = "q"; /* both keys of the pair */
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = key_of(op->key, key);
+    request.range_end = op->key == HISTORY_PAIR ? text_of(end) : request.range_end;
+    request.revision = op->at_revision;
+    request.serializable = op->kind == OP_SERIAL;
+    start(draft, "/etcdserverpb.KV/Range", &request.base,
+          &etcdserverpb__range_response__descriptor);
+}
+
+static void start_cas(struct draft *draft, const struct op *op, char *value)
 {
     char key[8];
     Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
@@ -97,12 +116,10 @@ static void pack_cas(const struct op *op, Strongroom__Command *command, char *va
     txn.success = success;
     txn.failure = failure;
     txn.n_compare = txn.n_success = txn.n_failure = 1;
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
-    command->txn = &txn;
-    pack(command, ret);
+    start_txn(draft, &txn);
 }
 
-static void pack_pair(Strongroom__Command *command, char *value, struct sr_buf *ret)
+static void start_pair(struct draft *draft, char *value)
 {
     char keys[2][8];
     Etcdserverpb__PutRequest puts[2];
@@ -120,42 +137,33 @@ static void pack_pair(Strongroom__Command *command, char *value, struct sr_buf *
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     txn.success = success;
     txn.n_success = 2;
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
-    command->txn = &txn;
-    pack(command, ret);
+    start_txn(draft, &txn);
 }
 
-void request_pack(const struct op *op, const struct request_source *source, struct sr_buf *ret)
+void request_start(struct world *world, struct rpc **handle, const struct op *op,
+                   struct rpc_request request)
 {
-    char actor[] = "client";
-    uint8_t id[SR_REQUEST_ID_BYTES] = {0};
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.origin = source->origin;
-    command.sequence = source->sequence;
-    command.actor = actor;
-    command.user = source->caller;
-    sr_put_u64(id, op->number);
-    if (source->with_id) {
-        command.request_id = (ProtobufCBinaryData){sizeof(id), id};
-    }
-    char *value = value_of(op, source->value_bytes);
+    struct draft draft = {world, handle, request};
+    char *value = value_of(op, op->value_bytes);
     switch (op->kind) {
     case OP_PUT:
     case OP_COUNT:
-        pack_put(op, &command, value, ret);
+        start_put(&draft, op, value);
         break;
     case OP_DELETE:
-        pack_delete(op, &command, ret);
+        start_delete(&draft, op);
         break;
     case OP_CAS:
-        pack_cas(op, &command, value, ret);
+        start_cas(&draft, op, value);
         break;
     case OP_PAIR:
-        pack_pair(&command, value, ret);
+        start_pair(&draft, value);
+        break;
+    case OP_COMPACT:
+        start_compact(&draft, op);
         break;
     default:
-        sr_check(op->kind == OP_COMPACT);
-        pack_compact(source, &command, ret);
+        start_read(&draft, op);
         break;
     }
     sr_free(value);
@@ -178,55 +186,57 @@ struct found request_found(const Mvccpb__KeyValue *kv)
     return found;
 }
 
-static bool unpack_delete(struct op *op, struct sr_bytes body)
+static bool take_delete(struct op *op, const Etcdserverpb__DeleteRangeResponse *response)
 {
-    Etcdserverpb__DeleteRangeResponse *response =
-        etcdserverpb__delete_range_response__unpack(NULL, body.size, body.data);
-    if (response == NULL) {
-        return false;
-    }
+    op->revision = response->header->revision;
     op->wrote = response->deleted == 1;
-    bool good = response->deleted == 0 || response->deleted == 1;
-    etcdserverpb__delete_range_response__free_unpacked(response, NULL);
-    return good;
+    return response->deleted == 0 || response->deleted == 1;
 }
 
-static bool unpack_txn(struct op *op, struct sr_bytes body)
+static bool take_keys(struct op *op, const Etcdserverpb__RangeResponse *range)
 {
-    Etcdserverpb__TxnResponse *response =
-        etcdserverpb__txn_response__unpack(NULL, body.size, body.data);
-    if (response == NULL) {
+    op->found = request_found(range->n_kvs < 1 ? NULL : range->kvs[0]);
+    op->other = request_found(range->n_kvs < 2 ? NULL : range->kvs[1]);
+    return range->n_kvs <= (op->key == HISTORY_PAIR ? 2 : 1);
+}
+
+static bool take_range(struct op *op, const Etcdserverpb__RangeResponse *response)
+{
+    op->revision = op->at_revision != 0 ? op->at_revision : response->header->revision;
+    return take_keys(op, response);
+}
+
+static bool take_txn(struct op *op, const Etcdserverpb__TxnResponse *response)
+{
+    op->revision = response->header->revision;
+    op->wrote = response->succeeded;
+    if (response->n_responses != (op->kind == OP_PAIR ? 2 : 1)) {
         return false;
     }
-    bool good = response->n_responses == (op->kind == OP_PAIR ? 2 : 1);
-    op->wrote = response->succeeded;
-    if (good && !op->wrote) {
-        const Etcdserverpb__ResponseOp *first = response->responses[0];
-        good = op->kind == OP_CAS &&
-               first->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE &&
-               first->response_range->n_kvs <= 1;
-        if (good) {
-            const Etcdserverpb__RangeResponse *range = first->response_range;
-            op->found = request_found(range->n_kvs == 0 ? NULL : range->kvs[0]);
-        }
-    }
-    etcdserverpb__txn_response__free_unpacked(response, NULL);
-    return good;
+    const Etcdserverpb__ResponseOp *first = response->responses[0];
+    return op->wrote ||
+           (op->kind == OP_CAS &&
+            first->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE &&
+            take_keys(op, first->response_range));
 }
 
-bool request_unpack(struct op *op, struct sr_bytes body)
+bool request_take_response(struct op *op, const void *response)
 {
     switch (op->kind) {
     case OP_PUT:
     case OP_COUNT:
+        op->revision = ((const Etcdserverpb__PutResponse *)response)->header->revision;
         op->wrote = true;
         return true;
     case OP_DELETE:
-        return unpack_delete(op, body);
+        return take_delete(op, response);
     case OP_CAS:
     case OP_PAIR:
-        return unpack_txn(op, body);
+        return take_txn(op, response);
+    case OP_COMPACT:
+        op->revision = ((const Etcdserverpb__CompactionResponse *)response)->header->revision;
+        return true;
     default:
-        return op->kind == OP_COMPACT;
+        return take_range(op, response);
     }
 }

@@ -1,28 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Operations as packed commands, and answers unpacked.
+ * Translates operations of the history to calls of the KV service, and their responses back.
  */
 #ifndef SR_TESTS_SIMULATION_REQUEST_H
 #define SR_TESTS_SIMULATION_REQUEST_H
 
-#include "base/buf.h"
-#include "proto/command.pb-c.h"
+#include "proto/rpc.pb-c.h"
 #include "tests/simulation/history.h"
+#include "tests/simulation/rpc.h"
 
-struct request_source {
-    uint64_t origin;
-    uint64_t sequence;
-    Strongroom__Caller *caller;
-    bool with_id; /* the operation's number is the id */
-    size_t value_bytes;
-    int64_t revision; /* of a compaction */
-};
-
-/* Append the command of @op to @ret. */
-void request_pack(const struct op *op, const struct request_source *source, struct sr_buf *ret);
-/* The body of an answer without error: sets wrote and found of @op. False when it is not what
- * that operation is answered with. */
-bool request_unpack(struct op *op, struct sr_bytes body);
+/* Start the call of @op, with the same message each time. @request has all fields but path,
+ * message, and response. */
+void request_start(struct world *world, struct rpc **handle, const struct op *op,
+                   struct rpc_request request);
+/* Set revision, wrote, and found of @op. False when @response does not fit the operation. */
+bool request_take_response(struct op *op, const void *response);
 /* A key as found, or not found: @kv NULL. */
 struct found request_found(const Mvccpb__KeyValue *kv);
 

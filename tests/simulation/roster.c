@@ -22,7 +22,7 @@ void roster_init(struct world *world)
     if (world->count == WORLD_MEMBERS_MAX && !world_chance(world, 4)) {
         roster->changes = true;
         roster->initial_members = 3;
-        roster->every_ns = world_skewed(world, 500 * WORLD_MS, 4000 * WORLD_MS);
+        roster->every_ns = world_skewed(world, 1000 * WORLD_MS, 10000 * WORLD_MS);
     }
     roster->at_ns = world->now_ns + 1000 * WORLD_MS;
 }
@@ -78,22 +78,11 @@ static void place_init(struct place *place, size_t at, bool taken, bool voter)
 
 static void propose(struct world *world, struct member *member, Strongroom__ClusterChange *change)
 {
-    char actor[] = "operator";
-    uint64_t op = history_add(&world->history, OP_CLUSTER)->number;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.origin = member->origin;
-    command.sequence = history_attempt(&world->history, op, member->origin);
-    command.actor = actor;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
     command.cluster = change;
-    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
-    proposal->origin = member->origin;
-    proposal->sequence = command.sequence;
-    strongroom__command__pack(
-        &command,
-        sr_buf_extend(&proposal->command, strongroom__command__get_packed_size(&command)));
     world->roster.asked++;
-    member_propose(member, proposal);
+    member_propose_own(member, &command);
 }
 
 static void ask_init(struct world *world, struct member *member)

@@ -37,7 +37,7 @@ static const char usage[] =
     "  --seeds COUNT   how many, one after the other (1)\n"
     "  --seconds S     as many as that takes, by the clock on the wall\n"
     "  --nodes N       members (by the seed: 3 or 5)\n"
-    "  --ms T          virtual milliseconds of trouble (10000)\n"
+    "  --ms T          virtual milliseconds of trouble (30000)\n"
     "  --trace         print every event\n"
     "  --twice         run each seed twice: the traces must be the same\n"
     "  --guards-off M  without fences of the core: bits of enum sr_core_guard\n"
@@ -100,7 +100,7 @@ static struct run run_of(int argc, char **argv)
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0},
     };
-    struct run run = {.options = {.seed = 1, .ms = 10000}, .seeds = 1, .program = argv[0]};
+    struct run run = {.options = {.seed = 1, .ms = WORLD_LIFE_MS}, .seeds = 1, .program = argv[0]};
     int option = 0;
     while ((option = getopt_long(argc, argv, "", known, NULL)) != -1) {
         switch (option) {
@@ -164,6 +164,12 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.starts += summary->starts;
     totals->sum.leaders += summary->leaders;
     totals->sum.faults += summary->faults;
+    totals->sum.aimed += summary->aimed;
+    totals->sum.preemptions += summary->preemptions;
+    totals->sum.late_renewals += summary->late_renewals;
+    totals->sum.audited += summary->audited;
+    totals->sum.locks.acquired += summary->locks.acquired;
+    totals->sum.locks.retried += summary->locks.retried;
     totals->sum.snapshots += summary->snapshots;
     totals->sum.set_backs += summary->set_backs;
     totals->sum.changes += summary->changes;
@@ -228,6 +234,11 @@ static void report(const struct totals *totals, double seconds)
            (unsigned long long)sum->snapshots, (unsigned long long)sum->set_backs);
     printf("%llu renewals, %llu leases ended, ", (unsigned long long)sum->renewals,
            (unsigned long long)sum->leases);
+    printf("%llu renewals during an expiry, %llu locks acquired, %llu lock calls retried, "
+           "%llu audit entries checked, %llu aimed faults, %llu preemptions, ",
+           (unsigned long long)sum->late_renewals, (unsigned long long)sum->locks.acquired,
+           (unsigned long long)sum->locks.retried, (unsigned long long)sum->audited,
+           (unsigned long long)sum->aimed, (unsigned long long)sum->preemptions);
     printf("%llu events watched (%llu by leases), %llu watches resumed, %llu compacted, ",
            (unsigned long long)sum->watched.events, (unsigned long long)sum->watched.by_leases,
            (unsigned long long)sum->watched.resumed, (unsigned long long)sum->watched.compacted);

@@ -14,8 +14,8 @@
 #include "base/check.h"
 #include "tests/simulation/world.h"
 
-#define THINK_NS      (200 * WORLD_MS)
-#define PATIENCE_NS   (800 * WORLD_MS)
+#define THINK_NS      (300 * WORLD_MS)
+#define PATIENCE_NS   (2000 * WORLD_MS)
 #define MORE_ATTEMPTS 256
 
 void users_close(struct users *users)
@@ -165,7 +165,8 @@ static void propose(struct member *member, uint64_t sequence, Strongroom__Caller
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = USERS_ORIGIN;
     proposal->sequence = sequence;
-    users_pack(&member->world->users.attempts[sequence].call, caller, sequence, &proposal->command);
+    users_pack(&member->world->users.attempts[sequence].call, caller, sequence,
+               member_wall_ms(member), &proposal->command);
     member_propose(member, proposal);
 }
 
@@ -326,7 +327,7 @@ static void administer(struct world *world)
     struct users *users = &world->users;
     struct member *member = &world->members[world_random(world, world->count)];
     bool sets_up = users->counts.changes < 20;
-    users->admin_at_ns = world->now_ns + 1 + world_random(world, sets_up ? THINK_NS / 3 : THINK_NS);
+    users->admin_at_ns = world->now_ns + 1 + world_random(world, sets_up ? THINK_NS / 5 : THINK_NS);
     if (member_serves(member)) {
         struct call call = users_draw_change(world);
         call.number = ++users->calls;

@@ -89,6 +89,6 @@ Strongroom__Caller *users_root(const struct world *world);
 char *users_name(size_t user);
 Etcdserverpb__RangeRequest users_range(struct span span);
 void users_pack(const struct call *call, Strongroom__Caller *caller, uint64_t sequence,
-                struct sr_buf *ret);
+                uint64_t wall_ms, struct sr_buf *ret);
 
 #endif

@@ -256,7 +256,7 @@ static void set_operation(struct draft *draft, Strongroom__Command *command)
 }
 
 void users_pack(const struct call *call, Strongroom__Caller *caller, uint64_t sequence,
-                struct sr_buf *ret)
+                uint64_t wall_ms, struct sr_buf *ret)
 {
     struct draft draft = {.call = call};
     uint8_t id[SR_REQUEST_ID_BYTES] = {0};
@@ -268,6 +268,7 @@ void users_pack(const struct call *call, Strongroom__Caller *caller, uint64_t se
     command.origin = USERS_ORIGIN;
     command.sequence = sequence;
     command.user = caller;
+    command.wall_ms = wall_ms;
     command.request_id = (ProtobufCBinaryData){call->with_id ? sizeof(id) : 0, id};
     set_operation(&draft, &command);
     sr_check(sr_command_pack(&command, ret) == SR_API_NONE);

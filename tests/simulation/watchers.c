@@ -1,20 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The rule for watchers, and what a member and a client do for one. As in node/api, a client gets
- * whole revisions only: what was read of a half one is lost with the member.
+ * Compares each response of a watch with the model, and moves watchers between members.
  */
 #include "tests/simulation/watchers.h"
 
-#include "base/check.h"
+#include <string.h>
+
 #include "proto/watch.pb-c.h"
 #include "tests/simulation/world.h"
 
+_Static_assert(WATCHERS >= WORLD_MEMBERS_MAX, "the history of each member is read at the end");
+
 /* ---- The rule ---- */
 
-static void complain(const struct watcher *watcher, const char *what, int64_t revision)
+static void complain(struct world *world, const struct watcher *watcher, const char *what,
+                     int64_t revision)
 {
-    world_violate(watcher->member->world, "watch %llu at member %zu: %s, at revision %lld",
-                  (unsigned long long)watcher->number, watcher->member->at + 1, what,
+    world_violate(world, "watch %llu at member %zu: %s, at revision %lld",
+                  (unsigned long long)watcher->number, watcher->member + 1, what,
                   (long long)revision);
 }
 
@@ -23,18 +26,14 @@ static const struct model_event *due(const struct model *model, struct watcher *
 {
     for (; watcher->read < model->event_count; watcher->read++) {
         const struct model_event *event = &model->events[watcher->read];
-        if (event->revision >= watcher->first_revision &&
-            model_is_within(event->key, watcher->interval.begin, watcher->interval.end)) {
+        bool is_filtered = event->created == 0 ? watcher->no_deletes : watcher->no_puts;
+        if (event->revision >= watcher->first_revision && !is_filtered &&
+            model_is_within(event->key, sr_bytes_of(watcher->key),
+                            sr_bytes_of(watcher->range_end))) {
             return event;
         }
     }
     return NULL;
-}
-
-/* What the model had at the index of the watcher's view. */
-static const struct check_index *truth(struct world *world, const struct watcher *watcher)
-{
-    return check_at(&world->check, sr_view_applied_index(watcher->view));
 }
 
 static bool is_same(const Mvccpb__KeyValue *kv, const struct model_event *event)
@@ -46,29 +45,34 @@ static bool is_same(const Mvccpb__KeyValue *kv, const struct model_event *event)
            check_hash(0, kv->value.data, kv->value.len) == event->value;
 }
 
-static bool previous_fits(struct world *world, const struct watcher *watcher,
+/* The previous value may be missing only if the member's view had it compacted. That view is no
+ * older than the revision in the header. */
+static bool previous_fits(const struct model *model, const struct watcher *watcher,
                           const Mvccpb__KeyValue *previous, const struct model_event *event)
 {
-    bool has_one = watcher->with_previous && event->previous != MODEL_NONE &&
-                   event->revision > truth(world, watcher)->model_compacted;
-    return has_one ? is_same(previous, &world->model.events[event->previous]) : previous == NULL;
+    if (!watcher->with_previous || event->previous == MODEL_NONE) {
+        return previous == NULL;
+    }
+    return previous == NULL ? event->revision <= model->compacted
+                            : is_same(previous, &model->events[event->previous]);
 }
 
-static void check_event(struct world *world, struct watcher *watcher, const Mvccpb__Event *seen)
+static void check_event(struct world *world, struct watcher *watcher, const Mvccpb__Event *seen,
+                        int64_t header_revision)
 {
     const struct model_event *event = due(&world->model, watcher);
     int64_t revision = seen->kv->mod_revision;
     bool is_delete = seen->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
     if (event == NULL || revision < event->revision) {
-        complain(watcher, "an event is doubled or invented", revision);
+        complain(world, watcher, "an event is doubled or invented", revision);
     } else if (revision > event->revision) {
-        complain(watcher, "an event is lost or late", event->revision);
-    } else if (revision > truth(world, watcher)->model_revision) {
-        complain(watcher, "an event is newer than its view", revision);
+        complain(world, watcher, "an event is lost or late", event->revision);
+    } else if (revision > header_revision) {
+        complain(world, watcher, "an event is newer than its header", revision);
     } else if (!is_same(seen->kv, event) || is_delete != (event->created == 0)) {
-        complain(watcher, "an event is not the one of the log", revision);
-    } else if (!previous_fits(world, watcher, seen->prev_kv, event)) {
-        complain(watcher, "an event has the wrong previous value", revision);
+        complain(world, watcher, "an event is not the one of the log", revision);
+    } else if (!previous_fits(&world->model, watcher, seen->prev_kv, event)) {
+        complain(world, watcher, "an event has the wrong previous value", revision);
     } else {
         watcher->read++;
         world->watchers.counts.events++;
@@ -76,234 +80,231 @@ static void check_event(struct world *world, struct watcher *watcher, const Mvcc
     }
 }
 
-/* The feed says that there is no more up to @revision. */
-static void check_nothing_left(struct world *world, struct watcher *watcher, int64_t revision)
+/* The member says that the watcher has all events up to @revision. */
+static void advance(struct world *world, struct watcher *watcher, int64_t revision)
 {
     const struct model_event *event = due(&world->model, watcher);
     if (event != NULL && event->revision <= revision) {
-        complain(watcher, "an event is lost", event->revision);
+        complain(world, watcher, "an event is lost", event->revision);
+    } else if (revision > world->model.revision) {
+        complain(world, watcher, "progress is ahead of the log", revision);
     }
+    watcher->resume = revision < watcher->resume ? watcher->resume : revision + 1;
 }
 
-/* ---- What the member does ---- */
+/* ---- Responses ---- */
 
-static uint64_t draw(struct world *world, uint64_t below)
+static void on_canceled(struct world *world, struct watcher *watcher,
+                        const Etcdserverpb__WatchResponse *response)
 {
-    return world_random_of(&world->watchers.random, below);
-}
-
-static void open_view(struct watcher *watcher)
-{
-    struct sr_err err;
-    if (watcher->view == NULL) {
-        sr_check(sr_view_open(watcher->member->store, &watcher->view, &err) == SR_OK);
-    }
-}
-
-static void close_view(struct watcher *watcher)
-{
-    sr_view_close(watcher->view);
-    watcher->view = NULL;
-}
-
-/* The feed has come to @revision, so the one before is whole. */
-static void deliver_before(struct watcher *watcher, int64_t revision)
-{
-    if (watcher->gathering != 0 && watcher->gathering < revision) {
-        watcher->resume = watcher->gathering + 1;
-        watcher->delivered = watcher->read;
-        watcher->gathering = 0;
-    }
-}
-
-static int take_event(struct world *world, struct watcher *watcher, struct sr_feed *feed,
-                      struct sr_err *err)
-{
-    struct sr_buf packed = {0};
-    int status = sr_feed_pack(feed, &packed, watcher->with_previous, err);
-    if (status == SR_OK) {
-        Etcdserverpb__WatchResponse *response =
-            etcdserverpb__watch_response__unpack(NULL, packed.size, packed.data);
-        sr_check(response != NULL && response->n_events == 1 && response->events[0]->kv != NULL);
-        check_event(world, watcher, response->events[0]);
-        etcdserverpb__watch_response__free_unpacked(response, NULL);
-    }
-    sr_buf_close(&packed);
-    return status;
-}
-
-/* With an interval, as for watchers that are behind, or without one, as for those that are live. */
-static void read_feed(struct world *world, struct watcher *watcher, size_t work)
-{
-    bool is_live = draw(world, 4) == 0;
-    struct sr_feed *feed =
-        sr_feed_open(watcher->view, watcher->place, is_live ? NULL : &watcher->interval);
-    struct sr_err err = {0};
-    int status = SR_OK;
-    while (status == SR_OK && !world_is_broken(world)) {
-        struct sr_feed_event event;
-        status = sr_feed_next(feed, &work, &event, &err);
-        if (status == SR_OK && (!is_live || sr_interval_contains(&watcher->interval, event.key))) {
-            deliver_before(watcher, event.revision);
-            watcher->gathering = event.revision;
-            status = take_event(world, watcher, feed, &err);
+    int64_t compacted = response->compact_revision;
+    rpc_cancel(&watcher->stream);
+    if (compacted == 0) {
+        if (!rpc_is_transient(sr_api_error_of_text(response->cancel_reason))) {
+            complain(world, watcher, response->cancel_reason, watcher->resume);
         }
+        return;
     }
-    watcher->place = sr_feed_place(feed);
-    sr_feed_close(feed);
-    deliver_before(watcher, watcher->place.revision);
-    check_nothing_left(world, watcher, watcher->place.revision - 1);
-    if (status == SR_NOT_FOUND) {
-        check_nothing_left(world, watcher, truth(world, watcher)->model_revision);
-    } else if (status != SR_OK && status != SR_AGAIN) {
-        complain(watcher, err.text, watcher->place.revision);
-    }
-}
-
-static void cancel_as_compacted(struct world *world, struct watcher *watcher)
-{
-    int64_t compacted = truth(world, watcher)->model_compacted;
-    if (watcher->place.revision >= compacted ||
-        sr_view_compact_revision(watcher->view) != compacted) {
-        complain(watcher, "told of a compaction that the log has not", watcher->place.revision);
+    if (compacted <= watcher->resume || compacted > world->model.compacted) {
+        complain(world, watcher, "canceled for a compaction that the log does not have", compacted);
     }
     world_trace(world, "watch %llu is compacted", (unsigned long long)watcher->number);
     world->watchers.counts.compacted++;
-    watcher->number = 0;
-}
-
-static void read_slice(struct world *world, struct watcher *watcher, size_t work)
-{
-    size_t before = watcher->read;
-    open_view(watcher);
-    if (sr_feed_is_whole(watcher->view, watcher->place.revision) ||
-        world_has_bug(world, WORLD_BUG_WATCH_GAPS)) {
-        read_feed(world, watcher, work);
+    if (world_has_bug(world, WORLD_BUG_WATCH_GAPS)) {
+        watcher->resume = compacted;
     } else {
-        cancel_as_compacted(world, watcher);
-    }
-    close_view(watcher);
-    if (watcher->read != before) {
-        world_trace(world, "watch %llu reads to %lld.%u", (unsigned long long)watcher->number,
-                    (long long)watcher->place.revision, watcher->place.sub);
+        watcher->number = 0;
     }
 }
 
-/* ---- What the client does ---- */
+static void on_response(struct world *world, void *arg, const void *message)
+{
+    const Etcdserverpb__WatchResponse *response = message;
+    struct watcher *watcher = arg;
+    int64_t revision = response->header->revision;
+    if (response->canceled) {
+        on_canceled(world, watcher, response);
+    } else if (response->created == watcher->is_created) {
+        complain(world, watcher, "the first response, and no other, must say created", revision);
+    } else if (response->created) {
+        watcher->is_created = true;
+        if (watcher->resume == 0) {
+            watcher->resume = watcher->first_revision = revision + 1;
+        }
+    } else if (response->n_events == 0) {
+        world->watchers.counts.progress++;
+        advance(world, watcher, revision);
+    } else {
+        for (size_t i = 0; i < response->n_events; i++) {
+            check_event(world, watcher, response->events[i], revision);
+        }
+        watcher->has_events = true;
+        advance(world, watcher, response->events[response->n_events - 1]->kv->mod_revision);
+    }
+}
+
+static void on_error(struct world *world, void *arg, enum sr_api_error error, const char *text)
+{
+    /* CLUSTER_UNKNOWN: the watch must be audited, and the member has not applied the policy. */
+    if (!rpc_is_transient(error) && error != SR_API_CLUSTER_UNKNOWN) {
+        complain(world, arg, text, ((struct watcher *)arg)->resume);
+    }
+}
+
+/* ---- Requests ---- */
 
 static void begin(struct world *world, struct watcher *watcher, const char *const keys[2],
                   int64_t revision)
 {
+    rpc_cancel(&watcher->stream);
     *watcher = (struct watcher){.number = ++world->watchers.begun,
-                                .interval = {sr_bytes_of(keys[0]), sr_bytes_of(keys[1])},
-                                .resume = revision < 1 ? 1 : revision,
+                                .key = keys[0],
+                                .range_end = keys[1],
+                                .with_previous = world_chance(world, 2),
+                                .resume = revision,
                                 .first_revision = revision};
-    watcher->with_previous = draw(world, 2) == 0;
-    watcher->pause_ns = (20 * WORLD_MS) << draw(world, 6);
     world_trace(world, "watch %llu of %s..%s", (unsigned long long)watcher->number, keys[0],
                 keys[1]);
 }
 
-/* From now, a little later, the past, or about the last compaction. */
+/* From now, the near or far future, the past, or around the last compaction. */
 static void begin_any(struct world *world, struct watcher *watcher)
 {
-    static const char *const keys[][2] = {{"a", "z"},   {"a", "z"}, {"lease-", "lease."},
+    static const char *const keys[][2] = {{"a", "z"},   {"a", "z"}, {"lease-", "lock0"},
                                           {"r1", "r4"}, {"p", "q"}, {"pb", "v"},
                                           {"r0", ""},   {"pb", ""}};
     const struct model *model = &world->model;
-    int64_t some = (int64_t)draw(world, 60);
-    int64_t revisions[] = {model->revision + 1, model->revision + 2 + some % 5,
-                           model->revision - some, model->compacted - 1 + some % 3};
-    int64_t revision = revisions[draw(world, 4)];
-    begin(world, watcher, keys[draw(world, sizeof(keys) / sizeof(keys[0]))], revision);
+    int64_t some = (int64_t)world_random(world, 60);
+    int64_t revisions[] = {0,
+                           model->revision + 1,
+                           model->revision + 2 + some % 5,
+                           model->revision + 2 + some,
+                           model->revision > some ? model->revision - some : 1,
+                           model->compacted > 1 ? model->compacted - 1 + some % 3 : 1};
+    int64_t revision = revisions[world_random(world, sizeof(revisions) / sizeof(revisions[0]))];
+    begin(world, watcher, keys[world_random(world, sizeof(keys) / sizeof(keys[0]))], revision);
+    watcher->no_puts = world_chance(world, 10);
+    watcher->no_deletes = world_chance(world, 10);
 }
 
-static void leave(struct watcher *watcher)
+static ProtobufCBinaryData data_of(const char *text)
 {
-    close_view(watcher);
-    watcher->member = NULL;
+    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
 }
 
-static void join(struct world *world, struct watcher *watcher, struct member *member)
+static void connect_to(struct world *world, struct watcher *watcher, size_t member)
 {
-    bool resumes = watcher->delivered > 0;
-    leave(watcher);
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    Etcdserverpb__WatchCreateRequest__FilterType filters[] = {
+        ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT,
+        ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE};
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    create.key = data_of(watcher->key);
+    create.range_end = data_of(watcher->range_end);
+    create.start_revision = watcher->resume;
+    create.start_revision += watcher->has_events && world_has_bug(world, WORLD_BUG_WATCH_SKIPS);
+    create.start_revision -= watcher->has_events && world_has_bug(world, WORLD_BUG_WATCH_REPEATS);
+    create.prev_kv = watcher->with_previous;
+    create.progress_notify = world_chance(world, 2);
+    create.filters = filters + !watcher->no_puts;
+    create.n_filters = (size_t)watcher->no_puts + watcher->no_deletes;
+    rpc_cancel(&watcher->stream);
     watcher->member = member;
-    watcher->place = (struct sr_feed_place){.revision = watcher->resume};
-    watcher->place.revision += resumes && world_has_bug(world, WORLD_BUG_WATCH_SKIPS);
-    watcher->place.revision -= resumes && world_has_bug(world, WORLD_BUG_WATCH_REPEATS);
-    watcher->gathering = 0;
-    watcher->read = watcher->delivered;
-    world->watchers.counts.resumed += resumes;
-    world_trace(world, "watch %llu at member %zu from %lld", (unsigned long long)watcher->number,
-                member->at + 1, (long long)watcher->place.revision);
+    watcher->is_created = false;
+    world->watchers.counts.resumed += watcher->has_events;
+    world_trace(world, "watch %llu from %lld", (unsigned long long)watcher->number,
+                (long long)create.start_revision);
+    bool is_slow = world_chance(world, 4);
+    rpc_start(
+        world, &watcher->stream,
+        &(struct rpc_request){.member = member,
+                              .path = "/etcdserverpb.Watch/Watch",
+                              .message = &request.base,
+                              .response = &etcdserverpb__watch_response__descriptor,
+                              .window = is_slow ? 1 + world_random(world, 3) : 0,
+                              .read_ns = is_slow ? world_skewed(world, 0, 1000 * WORLD_MS) : 0,
+                              .on_response = on_response,
+                              .on_error = on_error,
+                              .arg = watcher});
 }
 
-static bool wants_another(struct world *world, const struct member *member)
+static void request_progress(struct watcher *watcher)
 {
-    if (member == NULL || !member_serves(member)) {
-        return true;
-    }
-    bool lags = sr_store_applied_index(member->store) + 10 < world->check.last;
-    return draw(world, lags ? 4 : 40) == 0;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
+    request.progress_request = &progress;
+    rpc_send(watcher->stream, &request.base);
 }
+
+/* ---- Time ---- */
 
 static void act(struct world *world, struct watcher *watcher)
 {
-    if (watcher->number == 0 || draw(world, 100) == 0) {
-        leave(watcher);
+    struct watchers *watchers = &world->watchers;
+    watcher->at_ns = world->now_ns + 1 + world_random(world, 600 * WORLD_MS);
+    if (watchers->leaving) {
+        if (watcher->number != 0 &&
+            (watcher->stream == NULL || !roster_has(world, watcher->member))) {
+            connect_to(world, watcher, world_any_member(world));
+        }
+        return;
+    }
+    if (watcher->number == 0 || world_chance(world, 25)) {
         begin_any(world, watcher);
     }
-    watcher->at_ns = world->now_ns + draw(world, watcher->pause_ns);
-    if (wants_another(world, watcher->member)) {
-        struct member *member = &world->members[draw(world, world->count)];
-        if (member_serves(member)) {
-            join(world, watcher, member);
-        }
-    } else if (draw(world, 5) == 0) {
-        open_view(watcher); /* the store goes on before the slice is read */
-    } else {
-        read_slice(world, watcher, 1 + draw(world, UINT64_C(1) << draw(world, 9)));
+    if (world_chance(world, 100)) {
+        watchers->favorite = world_any_member(world);
     }
+    if (watcher->stream == NULL || world_chance(world, 20)) {
+        connect_to(world, watcher,
+                   world_chance(world, 3) ? world_any_member(world) : watchers->favorite);
+    } else if (world_chance(world, 6)) {
+        request_progress(watcher);
+    }
+}
+
+uint64_t watchers_next(const struct world *world)
+{
+    uint64_t next = WORLD_NEVER;
+    for (size_t i = 0; i < WATCHERS; i++) {
+        world_earlier(&next, world->watchers.list[i].at_ns);
+    }
+    return next;
 }
 
 void watchers_step(struct world *world)
 {
-    for (size_t i = 0; i < WATCHERS && !world_is_broken(world); i++) {
+    for (size_t i = 0; i < WATCHERS; i++) {
         if (world->watchers.list[i].at_ns <= world->now_ns) {
             act(world, &world->watchers.list[i]);
         }
     }
 }
 
-void watchers_member_gone(struct member *member)
+bool watchers_rest(struct world *world)
 {
     for (size_t i = 0; i < WATCHERS; i++) {
-        if (member->world->watchers.list[i].member == member) {
-            leave(&member->world->watchers.list[i]);
+        struct watcher *watcher = &world->watchers.list[i];
+        if (watcher->number != 0 && (!watcher->is_created || due(&world->model, watcher) != NULL)) {
+            return false;
         }
     }
+    return true;
 }
 
-static void read_all(struct world *world, struct watcher *watcher, size_t at)
-{
-    join(world, watcher, &world->members[at]);
-    read_slice(world, watcher, SIZE_MAX);
-}
-
-void watchers_finish(struct world *world)
+void watchers_read_history(struct world *world)
 {
     static const char *const all[] = {"a", "z"};
     for (size_t i = 0; i < WATCHERS; i++) {
-        if (world->watchers.list[i].number != 0) {
-            read_all(world, &world->watchers.list[i], world_leader(world));
-        }
-    }
-    for (size_t i = 0; i < world->count; i++) {
-        if (roster_has(world, i)) {
-            struct watcher watcher;
-            begin(world, &watcher, all, world->model.compacted);
-            read_all(world, &watcher, i);
+        struct watcher *watcher = &world->watchers.list[i];
+        rpc_cancel(&watcher->stream);
+        watcher->number = 0;
+        if (i < world->count && roster_has(world, i)) {
+            begin(world, watcher, all, world->model.compacted > 1 ? world->model.compacted : 1);
+            connect_to(world, watcher, i);
         }
     }
 }

@@ -7,25 +7,21 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "node/config/validate.h"
 
 /* How long a cluster that is whole again may take to serve, and to agree. Virtual, so generous. */
 #define SETTLE_MS 120000
 
 /* ---- random numbers, trace, verdict ---- */
 
-uint64_t world_random_of(uint64_t *state, uint64_t below)
+uint64_t world_random(struct world *world, uint64_t below)
 {
     /* splitmix64 */
-    *state += 0x9e3779b97f4a7c15u;
-    uint64_t z = *state;
+    world->random += 0x9e3779b97f4a7c15u;
+    uint64_t z = world->random;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
     z = (z ^ (z >> 27)) * 0x94d049bb133111ebu;
     return below == 0 ? 0 : (z ^ (z >> 31)) % below;
-}
-
-uint64_t world_random(struct world *world, uint64_t below)
-{
-    return world_random_of(&world->random, below);
 }
 
 bool world_chance(struct world *world, uint64_t times)
@@ -80,7 +76,11 @@ static void step(struct world *world, uint64_t end_ns)
     for (size_t i = 0; i < world->count; i++) {
         world_earlier(&next, member_next(&world->members[i]));
     }
+    world_earlier(&next, rpcs_next(world));
     world_earlier(&next, clients_next(world));
+    world_earlier(&next, locks_next(world));
+    world_earlier(&next, watchers_next(world));
+    world_earlier(&next, audit_next(world));
     world_earlier(&next, leases_next(world));
     world_earlier(&next, users_next(world));
     world_earlier(&next, faults_next(world));
@@ -94,7 +94,10 @@ static void step(struct world *world, uint64_t end_ns)
     for (size_t i = 0; i < world->count; i++) {
         member_step(&world->members[i]);
     }
+    rpcs_step(world);
     clients_step(world);
+    locks_step(world);
+    audit_step(world);
     leases_step(world);
     users_step(world);
     watchers_step(world);
@@ -114,6 +117,15 @@ bool world_run_until(struct world *world, unsigned ms, bool (*done)(struct world
     return !world_is_broken(world) && (done == NULL || done(world));
 }
 
+size_t world_any_member(struct world *world)
+{
+    size_t at = world_random(world, world->count);
+    while (!roster_has(world, at)) {
+        at = world_random(world, world->count);
+    }
+    return at;
+}
+
 size_t world_leader(struct world *world)
 {
     size_t leader = WORLD_MEMBERS_MAX;
@@ -130,6 +142,16 @@ size_t world_leader(struct world *world)
 
 /* ---- a life ---- */
 
+static void configure(struct world *world)
+{
+    const struct sr_config_source empty_file = {.file = ""};
+    sr_config_apply_defaults(&empty_file, &world->config);
+    if (world_chance(world, 2)) { /* by default, no life would see a progress notification */
+        world->config.client.watch_progress_ms = (unsigned)world_skewed(world, 100, 3000);
+    }
+    audit_init(world);
+}
+
 static void open_world(struct world *world, const struct world_options *options)
 {
     sr_check(options->members >= 1 && options->members <= WORLD_MEMBERS_MAX);
@@ -139,18 +161,18 @@ static void open_world(struct world *world, const struct world_options *options)
         .now_ns = 1000 * WORLD_MS,
         .count = options->members,
         .model = {.revision = 1},
-        .watchers = {.random = options->seed},
         .users = {.active = options->users},
     };
+    member_hooks_set_world(world);
+    configure(world);
     network_init(world);
+    rpcs_init(world);
     clients_init(world);
     faults_init(world);
     roster_init(world);
     world->snapshots_wanted = world_chance(world, 2);
-    /* With two voters left, one that is set back is a majority lost: not where members go. */
-    world->forgetful = world->roster.initial_members == world->count
-                           ? world_random(world, 2 * WORLD_MEMBERS_MAX)
-                           : WORLD_MEMBERS_MAX;
+    world->forgetful = world_random(world, 2 * world->count);
+    world->rollback_timeout_ms = world->forgetful < world->count ? 60000 : SR_RECALL_PATIENCE_MS;
     for (size_t i = 0; i < world->count; i++) {
         member_init(&world->members[i], world, i);
         world->members[i].start_at_ns = roster_has(world, i)
@@ -161,11 +183,14 @@ static void open_world(struct world *world, const struct world_options *options)
 
 static void close_world(struct world *world)
 {
-    clients_close(world);
     for (size_t i = 0; i < world->count; i++) {
         member_close(&world->members[i]);
     }
     network_close(world);
+    rpcs_close(world);
+    leases_close(&world->leases);
+    sr_free(world->config.admin.listen);
+    member_hooks_set_world(NULL);
     history_close(&world->history);
     model_close(&world->model);
     users_close(&world->users);
@@ -174,7 +199,7 @@ static void close_world(struct world *world)
 
 static bool at_rest(struct world *world)
 {
-    return clients_rest(world) && leases_rest(world);
+    return clients_rest(world) && leases_rest(world) && locks_rest(world);
 }
 
 /* Whether a member that belongs to the cluster runs and has applied all of a log up to *last, which
@@ -210,6 +235,7 @@ static void settle(struct world *world)
     world->roster.leaving = true;
     world->clients.leaving = true;
     world->leases.leaving = true;
+    world->watchers.leaving = true;
     world->users.active = false;
     if (!world_run_until(world, SETTLE_MS, at_rest)) {
         world_violate(world,
@@ -218,18 +244,28 @@ static void settle(struct world *world)
     if (!world_run_until(world, SETTLE_MS, agreed)) {
         world_violate(world, "the members do not come to agree");
     }
+    if (!world_run_until(world, SETTLE_MS, watchers_rest)) {
+        world_violate(world, "a watcher does not receive its last events");
+    }
     if (!world_is_broken(world)) {
         faults_blackout(world);
     }
     if (!world_run_until(world, SETTLE_MS, agreed)) {
         world_violate(world, "the members do not come to agree after a blackout");
     }
+    if (!world_is_broken(world)) {
+        watchers_read_history(world);
+    }
+    if (!world_run_until(world, SETTLE_MS, watchers_rest) ||
+        !world_run_until(world, SETTLE_MS, agreed)) {
+        world_violate(world, "the history of a member cannot be watched");
+    }
 }
 
 static void check_all(struct world *world)
 {
-    void (*const checks[])(struct world * world) = {check_durable, check_order, check_once,
-                                                    watchers_finish};
+    void (*const checks[])(struct world * world) = {check_durable, audit_check, check_order,
+                                                    check_once};
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && !world_is_broken(world); i++) {
         checks[i](world);
     }
@@ -246,6 +282,11 @@ static void summarise(const struct world *world, struct world_summary *ret)
         .unknown = world->clients.unknown,
         .leaders = world->check.reigns,
         .faults = world->faults.count,
+        .aimed = world->faults.aimed,
+        .preemptions = world->preemptions,
+        .late_renewals = world->leases.renewed_late,
+        .audited = world->audit.checked,
+        .locks = world->locks.counts,
         .snapshots = world->snapshots,
         .set_backs = world->set_backs,
         .changes = world->roster.asked,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A cluster in one thread and in virtual time. Real are libraft and node/consensus's core, with
- * its read rounds; the log on disk (storage/raftlog); the state (storage/mvcc/store.h on LMDB).
+ * its read rounds; the log on disk (storage/raftlog); the state (storage/mvcc/store.h on LMDB); the
+ * services of node/api.
  * Simulated are the clock, the network, the log's disk, the threads around all that, the clients,
  * and what befalls them. docs/simulation.md says what is simulated how, and what is not.
  *
@@ -13,8 +14,11 @@
  *   member    a node: core, log, store, and what its threads would do     member*.c
  *   disk      what survives, under each member's log                      disk.c
  *   network   links between members                                       network.c
+ *   rpc       calls between clients and members                           rpc.c
  *   clients   operations and their history                                clients.c, history.c
  *   leases    who holds one, and that none ends too early                leases.c
+ *   locks     clients of locks and elections, and mutual exclusion        locks.c
+ *   audit     that each acknowledged write has one entry                  audit.c
  *   model     the events that the log must have made                      model.c
  *   watchers  who reads events, and that they are those                   watchers.c
  *   users     who may do what, and that nobody does more                  users*.c, rights.c
@@ -29,21 +33,27 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/config/config.h"
+#include "tests/simulation/audit.h"
 #include "tests/simulation/check.h"
 #include "tests/simulation/clients.h"
 #include "tests/simulation/faults.h"
 #include "tests/simulation/history.h"
 #include "tests/simulation/leases.h"
+#include "tests/simulation/locks.h"
 #include "tests/simulation/member.h"
 #include "tests/simulation/model.h"
 #include "tests/simulation/network.h"
 #include "tests/simulation/roster.h"
+#include "tests/simulation/rpc.h"
 #include "tests/simulation/users.h"
 #include "tests/simulation/watchers.h"
 
 #define WORLD_MEMBERS_MAX 5
 #define WORLD_MS          UINT64_C(1000000) /* in nanoseconds */
 #define WORLD_NEVER       UINT64_MAX
+#define WORLD_LIFE_MS     30000              /* of faults, by default */
+#define WORLD_OUTAGE_NS   (12000 * WORLD_MS) /* longer than every default timeout */
 #define WORLD_CLUSTER     UINT64_C(0xc1)
 
 /* Bugs that can be planted in what the simulation itself supplies, to see that they are found.
@@ -51,8 +61,8 @@
 enum world_bug {
     WORLD_BUG_EARLY_ANSWER = 1 << 0,   /* answered when the taking node's own log has it */
     WORLD_BUG_NO_REQUEST_IDS = 1 << 1, /* a retried command takes effect again */
-    WORLD_BUG_LYING_DISK = 1 << 2,     /* a sync that does nothing */
-    WORLD_BUG_STALE_VIEW = 1 << 3,     /* a linearizable read is served before it is confirmed */
+    WORLD_BUG_LYING_DISK = 1 << 2,     /* a sync of a file does nothing */
+    WORLD_BUG_LOCAL_RENEWAL = 1 << 3,  /* a member answers a keepalive without the leader */
     WORLD_BUG_WATCH_SKIPS = 1 << 4,    /* a watch is resumed one revision too late */
     WORLD_BUG_WATCH_REPEATS = 1 << 5,  /* or one too early */
     WORLD_BUG_WATCH_GAPS = 1 << 6,     /* a watcher reads on through what is compacted */
@@ -60,6 +70,8 @@ enum world_bug {
     WORLD_BUG_OLD_PASSWORD = 1 << 8,   /* a command does not say which password it rests on */
     WORLD_BUG_HASTY_READ = 1 << 9,     /* a read is permitted before its read index */
     WORLD_BUG_HASTY_REFUSAL = 1 << 10, /* a member refuses before it has caught up */
+    WORLD_BUG_EARLY_UNLOCK = 1 << 11,  /* a client uses a lock that it has released */
+    WORLD_BUG_AUDIT_GAP = 1 << 12,     /* some audit entries do not name their client */
 };
 
 struct world_options {
@@ -75,14 +87,19 @@ struct world_options {
 
 struct world {
     struct world_options options;
+    struct sr_config config; /* the defaults of node/config */
+    unsigned rollback_timeout_ms;
     uint64_t random;
     uint64_t now_ns;
     size_t count;
     struct member members[WORLD_MEMBERS_MAX];
     struct network network;
+    struct rpcs rpcs;
     struct clients clients;
     struct history history;
     struct leases leases;
+    struct locks locks;
+    struct audit audit;
     struct model model;
     struct watchers watchers;
     struct users users;
@@ -93,6 +110,7 @@ struct world {
     uint64_t snapshots;    /* adopted */
     size_t forgetful; /* the member whose directory is set back now and then; or nobody's index */
     uint64_t set_backs;
+    uint64_t preemptions; /* of client loops, by the storage thread */
     /* The trace. */
     uint64_t trace_hash;
     uint64_t trace_lines;
@@ -111,11 +129,16 @@ struct world_summary {
     uint64_t starts;  /* of members */
     uint64_t leaders; /* terms that had one */
     uint64_t faults;
+    uint64_t aimed; /* of these, at a step of the protocol */
+    uint64_t preemptions;
     uint64_t snapshots; /* adopted */
     uint64_t set_backs;
     uint64_t changes; /* of members, asked for */
     uint64_t renewals;
-    uint64_t leases; /* that ended */
+    uint64_t late_renewals;
+    uint64_t leases;  /* that ended */
+    uint64_t audited; /* operations with an entry, on each member */
+    struct lock_counts locks;
     struct watch_counts watched;
     struct user_counts calls;
     char violation[512];
@@ -128,8 +151,6 @@ bool world_run(const struct world_options *options, struct world_summary *ret);
 
 /* 0 .. below - 1; 0 for 0. */
 uint64_t world_random(struct world *world, uint64_t below);
-/* The same from another sequence of numbers. */
-uint64_t world_random_of(uint64_t *state, uint64_t below);
 /* True once in @times. */
 bool world_chance(struct world *world, uint64_t times);
 /* From @least to @most, most of them near @least. */
@@ -154,6 +175,8 @@ static inline void world_earlier(uint64_t *next, uint64_t at_ns)
 }
 /* Run until @done (may be NULL) says so, at most @ms; whether it did. */
 bool world_run_until(struct world *world, unsigned ms, bool (*done)(struct world *world));
+/* The position of a random member of the cluster, which may be down. */
+size_t world_any_member(struct world *world);
 /* The member that leads with the highest term, or WORLD_MEMBERS_MAX. */
 size_t world_leader(struct world *world);
 

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The client loops of a member. Each runs the real service of node/api.
+ *
+ *   member_api.c    iterations of a loop, and node/consensus/consensus.h as the services use it
+ *   member_hooks.c  clock, randomness, and preemption, which the linker puts under the services
+ */
+#ifndef SR_TESTS_SIMULATION_MEMBER_API_H
+#define SR_TESTS_SIMULATION_MEMBER_API_H
+
+#include "node/api/api.h"
+
+#define MEMBER_LOOPS_MAX 2
+
+struct member;
+struct world;
+
+struct member_loop {
+    struct member *member;
+    struct sr_service *service;
+    struct sr_rpc_handler handler;
+    struct sr_mailbox mailbox;
+    uint64_t run_at_ns; /* of the next iteration; WORLD_NEVER: it sleeps */
+    uint64_t tick_at_ns;
+    uint64_t busy_until_ns; /* no iteration starts earlier */
+    uint64_t clock_ns;      /* the last reading, by the member's clock */
+    uint64_t work_ns;       /* passes between two readings in this iteration */
+};
+
+struct member_api {
+    struct sr_service_context context;
+    struct sr_watch_metrics watch_metrics;
+    struct sr_origins origins;
+    struct member_loop loops[MEMBER_LOOPS_MAX];
+    size_t loop_count;
+    /* For the consensus loop, which takes them when the iteration ends. */
+    struct sr_mailbox proposals;
+    struct sr_mailbox reads;
+};
+
+/* ---- member_api.c ---- */
+
+/* The store must be open. */
+void member_api_start(struct member *member);
+/* A graceful shutdown starts: streams end. */
+void member_api_drain(struct member *member);
+/* The process ends. The core and the store must still be there. */
+void member_api_stop(struct member *member);
+uint64_t member_api_next(const struct member *member);
+void member_api_step(struct member *member);
+/* The process continues after a pause, and its client loops run before its other threads. */
+void member_api_resume(struct member *member);
+/* The storage thread has received an entry. Loops that are about to run may race with it. */
+void member_api_race(struct member *member);
+/* Schedule an iteration. */
+void member_loop_wake(struct member_loop *loop);
+/* Keep the loop from running for @ns, while the other threads continue. */
+void member_loop_stall(struct member_loop *loop, uint64_t ns);
+
+/* ---- member_hooks.c ---- */
+
+/* Attribute clock readings to @world from now on. NULL: to the machine. */
+void member_hooks_set_world(struct world *world);
+/* The code that follows runs on @loop. NULL: on no client loop. */
+void member_hooks_enter(struct member_loop *loop);
+/* Let the storage threads run now, perhaps, if a client loop is running. */
+void member_hooks_preempt(void);
+
+#endif
