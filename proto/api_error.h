@@ -78,6 +78,9 @@ enum sr_grpc_code {
       "strongroom: a transaction that writes may look at 250000 keys: read ranges outside of it")  \
     X(ANSWER_FORGOTTEN, ALREADY_EXISTS,                                                            \
       "strongroom: the request with this id took effect, its answer was too large to keep")        \
+    X(REQUEST_ID_REUSED, INVALID_ARGUMENT,                                                         \
+      "strongroom: request ID was already used for a different request: nothing was written; use " \
+      "a new ID for each write")                                                                   \
     X(CLUSTER_UNKNOWN, UNAVAILABLE,                                                                \
       "strongroom: the record of the cluster's members is not there yet: try again")               \
     X(CLUSTER_CHANGED, ABORTED,                                                                    \

@@ -102,6 +102,7 @@ struct call {
     bool maybe_done; /* an attempt may have taken effect */
     bool is_broken;  /* a stream has failed for a reason that will pass */
     int64_t id_born_ms;
+    const uint8_t *tag; /* 16 bytes that identify a write whose repeat differs; or NULL */
     struct attempt attempt;
     struct sr_buf *input; /* where the answer goes: `answer`, unless it is a stream */
     void (*on_data)(struct call *call, size_t size); /* of a stream; it may drop the call */

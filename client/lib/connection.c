@@ -165,13 +165,26 @@ static nghttp2_nv header(const char *name, const char *value, uint8_t flags)
                         strlen(value), flags | NGHTTP2_NV_FLAG_NO_COPY_NAME};
 }
 
+#define HEX_BYTES 33
+
+/* The header points to @text, which gets the 16 @bytes in hexadecimal. */
+static nghttp2_nv hex_header(const char *name, const uint8_t *bytes, char text[HEX_BYTES])
+{
+    for (size_t i = 0; i < HEX_BYTES - 1; i++) {
+        text[i] = "0123456789abcdef"[bytes[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
+    }
+    text[HEX_BYTES - 1] = 0;
+    return header(name, text, NGHTTP2_NV_FLAG_NO_INDEX);
+}
+
 static int32_t submit_request(struct endpoint *endpoint, struct call *call)
 {
     const uint8_t constant = NGHTTP2_NV_FLAG_NO_COPY_VALUE;
     const char *token = endpoint->client->login.token;
-    char id[2 * sizeof(call->result.request_id) + 1] = {0};
+    char id[HEX_BYTES];
+    char tag[HEX_BYTES];
     size_t count = 6;
-    nghttp2_nv headers[9] = {
+    nghttp2_nv headers[10] = {
         header(":method", "POST", constant),
         header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
         header(":path", call->method.path, 0),
@@ -186,12 +199,10 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
         headers[count++] = header("token", token, 0);
     }
     if (call_has(call, CALL_HAS_ID) && !endpoint->node.is_etcd) {
-        for (size_t i = 0; i < sizeof(id) - 1; i++) {
-            id[i] =
-                "0123456789abcdef"[call->result.request_id.bytes[i / 2] >> (i % 2 == 0 ? 4 : 0) &
-                                   15];
+        headers[count++] = hex_header("strongroom-request-id", call->result.request_id.bytes, id);
+        if (call->tag != NULL) {
+            headers[count++] = hex_header("strongroom-request-tag", call->tag, tag);
         }
-        headers[count++] = header("strongroom-request-id", id, NGHTTP2_NV_FLAG_NO_INDEX);
     }
     return nghttp2_submit_request(endpoint->connection.session, NULL, headers, count,
                                   &(nghttp2_data_provider){.read_callback = read_request}, call);

@@ -5,10 +5,12 @@
  * A repeat cannot send the same transaction again, since the key may have changed. It sends one
  * that never succeeds, under the old request id. If the first one took effect, its answer comes
  * back. Otherwise the id is used up, and the first one never can. We do not go on under a new id,
- * which a second repeat would not know of.
+ * which a second repeat would not know of. A request tag, which is a hash of the
+ * arguments, tells the cluster that both transactions are the same write.
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,6 +33,7 @@ struct change {
     int64_t amount;
     struct strongroom_bytes entry_key; /* of a journal */
     struct strongroom_bytes entry;
+    uint8_t tag[EVP_MAX_MD_SIZE];
 };
 
 /* False: the call has failed. */
@@ -157,6 +160,21 @@ static void write_sum(struct call *call, const struct strongroom_record *current
     write_if_unchanged(call, current, strongroom_text(text));
 }
 
+static bool make_tag(struct change *change)
+{
+    uint8_t head[17] = {(uint8_t)((change->modify != NULL) | (change->entry_key.size > 0) << 1)};
+    sr_put_u64(head + 1, (uint64_t)change->amount);
+    sr_put_u64(head + 9, change->keys.key.len);
+    EVP_MD_CTX *hash = EVP_MD_CTX_new();
+    bool is_made = hash != NULL && EVP_DigestInit_ex(hash, EVP_sha256(), NULL) == 1 &&
+                   EVP_DigestUpdate(hash, head, sizeof(head)) == 1 &&
+                   EVP_DigestUpdate(hash, change->keys.key.data, change->keys.key.len) == 1 &&
+                   EVP_DigestUpdate(hash, change->entry.data, change->entry.size) == 1 &&
+                   EVP_DigestFinal_ex(hash, change->tag, NULL) == 1;
+    EVP_MD_CTX_free(hash);
+    return is_made;
+}
+
 static void begin_change(struct call *call, struct strongroom_bytes key, struct change wanted)
 {
     struct change *change =
@@ -167,6 +185,11 @@ static void begin_change(struct call *call, struct strongroom_bytes key, struct 
     }
     *change = wanted;
     change->refused_at = -1;
+    if (!make_tag(change)) {
+        call_lacks_memory(call);
+        return;
+    }
+    call->tag = change->tag;
     call->task = change;
     call->flags &= ~(uint32_t)STRONGROOM_REPEATABLE; /* our own write would look like a conflict */
     if (call->is_repeat) {

@@ -122,6 +122,7 @@ static unsigned verdict_of(const struct call *call, enum sr_api_error error)
     case SR_API_NOT_ENOUGH_STARTED:
         return NO_EFFECT;
     case SR_API_ANSWER_FORGOTTEN:
+    case SR_API_REQUEST_ID_REUSED:
     case SR_API_KEY_NOT_PROVIDED:
     case SR_API_KEY_TOO_LONG:
     case SR_API_TOO_MANY_OPS:

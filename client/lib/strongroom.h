@@ -23,12 +23,12 @@
  * (Raft thesis, section 6.3). So it takes effect once, however often the library sends it. If the
  * deadline comes first, the call ends with OUTCOME_UNKNOWN. Then make the same call again, with
  * options->repeat pointing to a copy of result->request_id. You get the first answer, or else the
- * write takes effect now (but see "Records"). If that call cannot begin (LIMIT, NO_MEMORY,
- * CANCELLED), you know no more than before. It works for nine minutes. Later, the call ends with
- * OUTCOME_UNKNOWN at once and its request_id is all zero: only reading the record can tell. An etcd
- * knows no request ids. There, a write that may have arrived is not sent again, and ends in that
- * last way. One gap remains: a node that is frozen for more than ten minutes with an attempt in its
- * hands may apply it again when it wakes.
+ * write takes effect now (but see "Records"). A different write under that id is INVALID. If that
+ * call cannot begin (LIMIT, NO_MEMORY, CANCELLED), you know no more than before. It works for nine
+ * minutes. Later, the call ends with OUTCOME_UNKNOWN at once and its request_id is all zero: only
+ * reading the record can tell. An etcd knows no request ids. There, a write that may have arrived
+ * is not sent again, and ends in that last way. One gap remains: a node that is frozen for more
+ * than ten minutes with an attempt in its hands may apply it again when it wakes.
  */
 #ifndef STRONGROOM_H
 #define STRONGROOM_H

@@ -39,6 +39,7 @@ strongroom_library(sr_api
         range_stream.c
         read.c
         refusal.c
+        request_id.c
         shutdown.c
         status.c
         streams.c

@@ -61,8 +61,8 @@ void service_user_unlock(struct sr_service *service, struct sr_call *call,
 void service_user_password(struct sr_service *service, struct sr_call *call,
                            ProtobufCMessage *message);
 /* Let a thread hash @password, or check it if @hash is not NULL. @then gets @tag and the answer. */
-void service_password_ask(struct sr_service *service, struct sr_call *call, const char *password,
-                          const char *hash, uint64_t tag, service_then then);
+void service_password_ask(struct sr_service *service, struct sr_call *call, const char *user,
+                          const char *password, const char *hash, uint64_t tag, service_then then);
 
 /* login.c */
 void service_login_init(struct sr_service *service);

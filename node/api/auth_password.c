@@ -11,13 +11,14 @@
 #include "node/api/auth.h"
 #include "node/api/internal.h"
 #include "node/api/password_rules.h"
+#include "node/api/request_id.h"
 #include "proto/level.h"
 #include "proto/message.h"
 
 #define BCRYPT_BYTES 60
 
-void service_password_ask(struct sr_service *service, struct sr_call *call, const char *password,
-                          const char *hash, uint64_t tag, service_then then)
+void service_password_ask(struct sr_service *service, struct sr_call *call, const char *user,
+                          const char *password, const char *hash, uint64_t tag, service_then then)
 {
     struct service_pending *pending = service_pending_add(service, call, SERVICE_HASH);
     if (pending == NULL) {
@@ -27,6 +28,7 @@ void service_password_ask(struct sr_service *service, struct sr_call *call, cons
     struct sr_passwords *passwords = service->context->passwords;
     struct sr_password_call who = {
         .origin = service->origin, .sequence = pending->sequence, .actor = call->actor};
+    service_request_salt(call, user, who.salt);
     pending->then = then;
     pending->tag = tag;
     if (!(hash == NULL ? sr_passwords_hash(passwords, &who, password)
@@ -125,7 +127,7 @@ void service_user_password(struct sr_service *service, struct sr_call *call,
                                     text)) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
     } else {
-        service_password_ask(service, call, *request.password, NULL, 0, use_hash);
+        service_password_ask(service, call, request.user, *request.password, NULL, 0, use_hash);
         sr_secret_wipe(*request.password, strlen(*request.password));
     }
 }

@@ -274,8 +274,9 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
     const struct remembered *known =
         user == NULL ? NULL : recall(service->logins, user, request->password);
     if (known == NULL) {
-        service_password_ask(service, call, request->password, user == NULL ? "" : user->hash,
-                             user == NULL ? 0 : user->since, on_checked);
+        service_password_ask(service, call, request->name, request->password,
+                             user == NULL ? "" : user->hash, user == NULL ? 0 : user->since,
+                             on_checked);
     } else if (known->number != 0 && !sr_access_has_failed(service->access, user->name) &&
                is_young(service, known->number)) {
         if (service_audit_admits(service, call, message, AUDITED)) {

@@ -56,12 +56,11 @@ struct sr_passwords {
 
 /* ---- Hashes ---- */
 
-static void hash_password(const char *password, size_t size, char out[ENCODED_MAX])
+static void hash_password(const char *password, size_t size, const uint8_t salt[SALT_BYTES],
+                          char out[ENCODED_MAX])
 {
-    uint8_t salt[SALT_BYTES];
-    sr_random_bytes(salt, sizeof(salt));
     sr_check(argon2id_hash_encoded(ARGON2_PASSES, ARGON2_KIB, ARGON2_LANES, password, size, salt,
-                                   sizeof(salt), HASH_BYTES, out, ENCODED_MAX) == ARGON2_OK);
+                                   SALT_BYTES, HASH_BYTES, out, ENCODED_MAX) == ARGON2_OK);
 }
 
 static bool is_argon2(const char *hash)
@@ -124,7 +123,7 @@ static void run_job(const struct sr_passwords *passwords, const struct job *job)
         answer->error = check_password(passwords, job) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
     } else {
         char hash[ENCODED_MAX];
-        hash_password(job->password, job->password_size, hash);
+        hash_password(job->password, job->password_size, job->call.salt, hash);
         sr_buf_append(&answer->body, hash, strlen(hash) + 1);
     }
     sr_mailbox_post_always(mailbox, &answer->mail);
@@ -160,10 +159,10 @@ static void *run(void *arg)
 struct sr_passwords *sr_passwords_new(const struct sr_origins *origins)
 {
     struct sr_passwords *passwords = sr_zalloc(sizeof(*passwords));
-    uint8_t random[HASH_BYTES];
+    uint8_t random[HASH_BYTES + SALT_BYTES];
     passwords->origins = origins;
     sr_random_bytes(random, sizeof(random));
-    hash_password((const char *)random, sizeof(random), passwords->nobody);
+    hash_password((const char *)random, HASH_BYTES, random + HASH_BYTES, passwords->nobody);
     sr_list_init(&passwords->waiting);
     sr_check(pthread_mutex_init(&passwords->mutex, NULL) == 0);
     sr_check(pthread_cond_init(&passwords->changed, NULL) == 0);

@@ -20,6 +20,7 @@ struct sr_password_call {
     uint64_t origin;
     uint64_t sequence;
     const char *actor; /* common name of its certificate. Nobody may fill the queue alone. */
+    uint8_t salt[16];  /* for a new hash */
 };
 
 /* @origins must outlive it. */

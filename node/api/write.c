@@ -10,6 +10,7 @@
 #include "node/api/auth.h"
 #include "node/api/erasure.h"
 #include "node/api/internal.h"
+#include "node/api/request_id.h"
 #include "proto/command.h"
 #include "proto/level.h"
 #include "proto/validate.h"
@@ -54,10 +55,8 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
     }
     command->origin = service->origin;
     command->sequence = pending->sequence;
-    if (call->has_request_id) {
-        command->request_id.data = call->request_id;
-        command->request_id.len = sizeof(call->request_id);
-    }
+    uint8_t request_id[SR_REQUEST_ID_BYTES];
+    service_request_identify(call, command, request_id);
     command->actor = service_unconst(call->actor);
     if (service_audit_is_on(service) ||
         (service->context->audit.enabled && service_acts_at(service, SR_FEATURE_LEVEL_AUDIT))) {

@@ -40,8 +40,10 @@ struct sr_call {
     uint64_t started_ns;  /* monotonic */
     uint64_t deadline_ns; /* monotonic; UINT64_MAX when the client set none */
     bool has_leader;      /* metadata hasleader: true */
-    bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits */
+    bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits, or a UUID */
+    bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
     uint8_t request_id[16];
+    uint8_t request_tag[16];
     struct sr_bytes client; /* size u8 and serial number of its certificate, then its address */
     bool is_secret; /* set by the service: the request has a password, and its memory is wiped */
     void *state;    /* the service's own; NULL at first */

@@ -90,12 +90,17 @@ static int hex_value(uint8_t digit)
 bool grpc_parse_request_id(struct sr_bytes text, uint8_t ret_id[16])
 {
     uint8_t id[16];
-    if (text.size != 2 * sizeof(id)) {
+    bool is_uuid = text.size == 2 * sizeof(id) + 4;
+    if (text.size != 2 * sizeof(id) && !is_uuid) {
         return false;
     }
+    const uint8_t *at = text.data;
     for (size_t i = 0; i < sizeof(id); i++) {
-        int high = hex_value(text.data[2 * i]);
-        int low = hex_value(text.data[2 * i + 1]);
+        if (is_uuid && (i == 4 || i == 6 || i == 8 || i == 10) && *at++ != '-') {
+            return false;
+        }
+        int high = hex_value(*at++);
+        int low = hex_value(*at++);
         if (high < 0 || low < 0) {
             return false;
         }

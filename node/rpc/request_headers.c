@@ -110,7 +110,13 @@ static void take_authorization(struct rpc_call *call, struct sr_bytes value)
 static void take_request_id(struct rpc_call *call, struct sr_bytes value)
 {
     call->call.has_request_id = grpc_parse_request_id(value, call->call.request_id);
-    call->request_id_malformed = !call->call.has_request_id;
+    call->request_id_malformed |= !call->call.has_request_id;
+}
+
+static void take_request_tag(struct rpc_call *call, struct sr_bytes value)
+{
+    call->call.has_request_tag = grpc_parse_request_id(value, call->call.request_tag);
+    call->request_id_malformed |= !call->call.has_request_tag;
 }
 
 static const struct known_header {
@@ -128,6 +134,7 @@ static const struct known_header {
     {"token", take_token, true},
     {"authorization", take_authorization, true},
     {"strongroom-request-id", take_request_id, true},
+    {"strongroom-request-tag", take_request_tag, true},
 };
 
 /* etcd's gateway has metadata behind a prefix. */
@@ -187,8 +194,10 @@ bool rpc_request_refuse_headers(struct rpc_call *call)
     } else if (call->timeout_malformed) {
         rpc_answer(call, "400", SR_GRPC_INTERNAL, "malformed grpc-timeout", false);
     } else if (call->request_id_malformed) {
-        rpc_answer(call, "200", SR_GRPC_INVALID_ARGUMENT,
-                   "strongroom: strongroom-request-id must be 32 hexadecimal digits", false);
+        rpc_answer(
+            call, "200", SR_GRPC_INVALID_ARGUMENT,
+            "strongroom: strongroom-request-id and -tag must be 32 hexadecimal digits, or a UUID",
+            false);
     } else {
         return false;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * SipHash-2-4 (Aumasson, Bernstein 2012): a keyed hash for hash tables in memory. Without the key,
- * nobody can choose names that all fall into one bucket.
+ * SipHash-2-4 (Aumasson, Bernstein 2012): a pseudorandom function for hash tables in memory, where
+ * it prevents chosen collisions, and for request digests.
  */
 #ifndef SR_STORAGE_KEYS_SIPHASH_H
 #define SR_STORAGE_KEYS_SIPHASH_H

@@ -67,8 +67,12 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
     return SR_OK;
 }
 
-static void answer_from(const struct sr_remembered *item, struct sr_outcome *ret)
+static void answer_from(const struct sr_remembered *item, uint64_t digest, struct sr_outcome *ret)
 {
+    if (item->digest != digest) {
+        ret->error = SR_API_REQUEST_ID_REUSED;
+        return;
+    }
     ret->error = item->without_body ? SR_API_ANSWER_FORGOTTEN : item->error;
     ret->revision = item->revision;
     sr_buf_append(&ret->body, item->body, item->size);
@@ -77,7 +81,7 @@ static void answer_from(const struct sr_remembered *item, struct sr_outcome *ret
 /* Read an answer from LMDB. This is rare, so it uses a new transaction: an older one might not see
  * the answer yet. */
 static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr_request_name *name,
-                        struct sr_outcome *ret, struct sr_err *err)
+                        uint64_t digest, struct sr_outcome *ret, struct sr_err *err)
 {
     sr_lmdb_enter(&store->lmdb);
     MDB_txn *txn = NULL;
@@ -110,7 +114,7 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
             sr_err_set(err, SR_CORRUPT, "request %llu is another one", (unsigned long long)number);
         goto out;
     }
-    answer_from(item, ret);
+    answer_from(item, digest, ret);
 out:
     sr_free(item);
     sr_decryptor_close(&decryptor);
@@ -118,7 +122,7 @@ out:
     return status;
 }
 
-int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
+int sr_requests_find(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
                      struct sr_outcome *ret, struct sr_err *err)
 {
     struct sr_requests *requests = store->requests;
@@ -129,10 +133,10 @@ int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
         return SR_NOT_FOUND;
     }
     if (fresh != NULL) {
-        answer_from(fresh, ret);
+        answer_from(fresh, digest, ret);
         return SR_OK;
     }
-    return find_on_disk(store, number, name, ret, err);
+    return find_on_disk(store, number, name, digest, ret, err);
 }
 
 /* On its way to disk with @active. */
@@ -148,7 +152,7 @@ static void add_to_table(struct sr_memtable *active, struct sr_remembered *item)
 }
 
 void sr_requests_remember(struct sr_store *store, const struct sr_request_name *name,
-                          const struct sr_outcome *outcome, bool without_body)
+                          uint64_t digest, const struct sr_outcome *outcome, bool without_body)
 {
     struct sr_requests *requests = store->requests;
     if (outcome->body.size > SR_REMEMBERED_ANSWER_BYTES_MAX) {
@@ -158,6 +162,7 @@ void sr_requests_remember(struct sr_store *store, const struct sr_request_name *
     struct sr_remembered *item = sr_alloc(sizeof(*item) + size);
     *item = (struct sr_remembered){.number = requests->next,
                                    .name = *name,
+                                   .digest = digest,
                                    .error = outcome->error,
                                    .revision = outcome->revision,
                                    .without_body = without_body,

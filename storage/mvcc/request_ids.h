@@ -10,7 +10,7 @@
  * the table `request`. Later it is read from there:
  *
  *   request: number u64 (order of application)
- *            -> sealed format, flags, error, revision, id, body
+ *            -> sealed format, flags, error, revision, id, digest, body
  *
  * For the apply thread, unless a comment says otherwise. The functions for request ids that
  * store_internal.h declares are implemented here too.
@@ -35,6 +35,7 @@ struct sr_remembered {
     atomic_bool durable; /* set when the list is released */
     uint64_t number;
     struct sr_request_name name;
+    uint64_t digest; /* Command.request_digest */
     enum sr_api_error error;
     int64_t revision;
     bool without_body; /* it was larger than SR_REMEMBERED_ANSWER_BYTES_MAX */
@@ -47,15 +48,16 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
                     struct sr_request_name *ret, struct sr_err *err);
 
 /* Look for a remembered answer, and set error, revision and body of @ret to it. The error is
- * SR_API_ANSWER_FORGOTTEN when the answer was too large to keep. SR_NOT_FOUND (without @err) when
+ * SR_API_ANSWER_FORGOTTEN when the answer was too large to keep, and SR_API_REQUEST_ID_REUSED, with
+ * nothing of the answer, when its @digest was different. SR_NOT_FOUND (without @err) when
  * @name is not remembered. Any other status: the store has failed. */
-int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
+int sr_requests_find(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,
                      struct sr_outcome *ret, struct sr_err *err);
 
 /* Remember the outcome of a command whose name is not remembered yet. The outcome is copied.
  * @without_body: the body was too large to build. */
 void sr_requests_remember(struct sr_store *store, const struct sr_request_name *name,
-                          const struct sr_outcome *outcome, bool without_body);
+                          uint64_t digest, const struct sr_outcome *outcome, bool without_body);
 
 /* Remember a copy of @from under the next number, unless its name is remembered already. For
  * changes from a backup that are applied on top of a restored state. SR_CORRUPT. */

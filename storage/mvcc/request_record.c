@@ -12,7 +12,7 @@
 
 #define RECORD_FORMAT       1
 #define FLAG_WITHOUT_BODY   1
-#define RECORD_HEADER_BYTES (1 + 1 + 8 + sizeof(struct sr_request_name) + 2)
+#define RECORD_HEADER_BYTES (1 + 1 + 8 + sizeof(struct sr_request_name) + 8 + 2)
 
 static int error_of_text(struct sr_bytes text, enum sr_api_error *ret)
 {
@@ -32,6 +32,7 @@ void sr_request_record_pack(const struct sr_remembered *item, struct sr_buf *out
     sr_buf_append_u8(out, item->without_body ? FLAG_WITHOUT_BODY : 0);
     sr_buf_append_u64(out, (uint64_t)item->revision);
     sr_buf_append(out, item->name.bytes, sizeof(item->name));
+    sr_buf_append_u64(out, item->digest);
     sr_buf_append_u16(out, (uint16_t)text.size);
     sr_buf_append(out, text.data, text.size);
     sr_buf_append(out, item->body, item->size);
@@ -63,6 +64,7 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_re
     int64_t revision = (int64_t)sr_read_u64(&reader);
     struct sr_request_name name;
     sr_read_copy(&reader, name.bytes, sizeof(name.bytes));
+    uint64_t digest = sr_read_u64(&reader);
     struct sr_bytes text = sr_read_bytes(&reader, sr_read_u16(&reader));
     enum sr_api_error error = SR_API_NONE;
     if (reader.failed || format != RECORD_FORMAT || flags > FLAG_WITHOUT_BODY ||
@@ -74,6 +76,7 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_re
     struct sr_remembered *item = sr_alloc(sizeof(*item) + size);
     *item = (struct sr_remembered){.number = number,
                                    .name = name,
+                                   .digest = digest,
                                    .error = error,
                                    .revision = revision,
                                    .without_body = flags == FLAG_WITHOUT_BODY,

@@ -2,8 +2,8 @@
  *
  * How the table `request` stores a remembered answer: encrypted, and bound to its number.
  *
- *   format u8 = 1, flags u8 (1: without body), revision u64, name 16, size of error text u16,
- *   error text, body
+ *   format u8 = 1, flags u8 (1: without body), revision u64, name 16, request digest u64,
+ *   size of error text u16, error text, body
  *
  * The error is stored as its text, because the numbers of enum sr_api_error may change.
  */

@@ -140,7 +140,8 @@ static size_t body_limit(const struct sr_applying *applying, bool wanted)
 }
 
 /* The node that took the command has asked the same. But permissions may have changed since then:
- * nothing succeeds after the change that took its permission, not even a remembered answer. */
+ * nothing succeeds after the change that took its permission, not even a remembered answer. The
+ * digest ensures that a replay is checked for the request that made the answer. */
 static int check_caller(struct sr_store *store, const Strongroom__Command *command,
                         enum sr_api_error *ret_error, struct sr_err *err)
 {
@@ -162,7 +163,9 @@ static int find_first_answer(struct sr_store *store, const Strongroom__Command *
                              struct sr_err *err)
 {
     int status = sr_request_name(command, "", ret_name, err);
-    status = status == SR_OK ? sr_requests_find(store, ret_name, outcome, err) : status;
+    status = status == SR_OK
+                 ? sr_requests_find(store, ret_name, command->request_digest, outcome, err)
+                 : status;
     if (status != SR_NOT_FOUND || command->user == NULL || *command->user->user == 0) {
         return status;
     }
@@ -172,7 +175,8 @@ static int find_first_answer(struct sr_store *store, const Strongroom__Command *
     if (cluster != NULL && cluster->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
         *ret_name = own;
     }
-    return status == SR_OK ? sr_requests_find(store, &own, outcome, err) : status;
+    return status == SR_OK ? sr_requests_find(store, &own, command->request_digest, outcome, err)
+                           : status;
 }
 
 int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
@@ -187,7 +191,9 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     }
     if (has_id) {
         int status = find_first_answer(store, command, &name, outcome, err);
-        if (status == SR_OK) {
+        if (status == SR_OK && outcome->error == SR_API_REQUEST_ID_REUSED) {
+            outcome->revision = store->apply.revision; /* audited as any rejected command */
+        } else if (status == SR_OK) {
             sr_audit_repeated(store, outcome);
             status = sr_subject_answer_open(store, outcome, err);
         }
@@ -225,7 +231,8 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     /* When the members have changed meanwhile, the request is sent again, maybe with the same id.
      * So this outcome is not remembered. */
     if (status == SR_OK && has_id && outcome->error != SR_API_CLUSTER_CHANGED) {
-        status = sr_subject_answer_remember(store, &name, outcome, reply.too_large, &shown, err);
+        status = sr_subject_answer_remember(store, &name, command->request_digest, outcome,
+                                            reply.too_large, &shown, err);
     }
     sr_buf_close(&shown);
     if (status == SR_OK && reply.too_large) {

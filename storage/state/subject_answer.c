@@ -71,19 +71,19 @@ static int seal_answer(struct sr_store *store, struct sr_bytes answer, const str
 }
 
 int sr_subject_answer_remember(struct sr_store *store, const struct sr_request_name *name,
-                               const struct sr_outcome *outcome, bool without_body,
+                               uint64_t digest, const struct sr_outcome *outcome, bool without_body,
                                const struct sr_buf *shown, struct sr_err *err)
 {
     struct sr_bytes answer = {outcome->body.data, outcome->body.size};
     if (shown->size == 0 || answer.size == 0 ||
         answer.size > (size_t)SR_REMEMBERED_ANSWER_BYTES_MAX) {
-        sr_requests_remember(store, name, outcome, without_body);
+        sr_requests_remember(store, name, digest, outcome, without_body);
         return SR_OK;
     }
     struct sr_outcome sealed = {.error = outcome->error, .revision = outcome->revision};
     int status = seal_answer(store, answer, shown, &sealed.body, err);
     if (status == SR_OK) {
-        sr_requests_remember(store, name, &sealed, without_body);
+        sr_requests_remember(store, name, digest, &sealed, without_body);
     }
     sr_buf_close(&sealed.body);
     return status;

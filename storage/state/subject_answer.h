@@ -16,7 +16,7 @@
 /* As sr_requests_remember. @shown has the struct sr_subject of the values in the answer. SR_CRYPTO.
  */
 int sr_subject_answer_remember(struct sr_store *store, const struct sr_request_name *name,
-                               const struct sr_outcome *outcome, bool without_body,
+                               uint64_t digest, const struct sr_outcome *outcome, bool without_body,
                                const struct sr_buf *shown, struct sr_err *err);
 /* Open the remembered @outcome if it is sealed. Without its keys it becomes ANSWER_FORGOTTEN.
  * SR_CRYPTO. */

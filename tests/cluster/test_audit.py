@@ -72,6 +72,18 @@ def test_an_entry_says_who_what_and_when(audited, tmp_path):
     audited.start()
 
 
+def test_a_reused_request_id_has_an_entry(audited):
+    with audited.nodes[0].channel() as channel:
+        put = channel.unary_unary("/etcdserverpb.KV/Put", m.PutRequest.SerializeToString)
+        options = {"metadata": [("strongroom-request-id", "ef" * 16)], "timeout": 20}
+        put(m.PutRequest(key=b"ward/first"), **options)
+        last = status(audited)["log"]["last"]
+        with pytest.raises(grpc.RpcError, match="already used"):
+            put(m.PutRequest(key=b"ward/second"), **options)
+    [entry] = [entry for entry in after(audited, last) if entry["operation"] == "put"]
+    assert entry["outcome"].upper() == "REQUEST_ID_REUSED" and "ward/second" in str(entry)
+
+
 def test_every_way_of_reading_has_an_entry(audited):
     lease = m.LeaseGrantResponse.FromString(ask(audited, "Lease/LeaseGrant", m.LeaseGrantRequest(TTL=600))).ID
     ask(audited, "v3electionpb.Election/Campaign", m.CampaignRequest(name=b"person/e", lease=lease))

@@ -60,6 +60,12 @@ def test_a_retried_request_takes_effect_once(cluster):
     cluster.wait_ready()
     again = put_until_done(cluster, b"once", b"2", 2)
     assert (again.header.revision, again.prev_kv.value) == (other.header.revision, b"1")
+    for node in cluster.nodes:
+        for key, value in ((b"once", b"3"), (b"another", b"2")):
+            with node.channel() as channel, pytest.raises(grpc.RpcError, match="already used") as failed:
+                rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key, value=value, prev_kv=True),
+                                                 timeout=20, metadata=with_id(2))
+            assert failed.value.code() == grpc.StatusCode.INVALID_ARGUMENT
     assert revision_and_version(cluster, b"once") == (other.header.revision, 2)
 
 

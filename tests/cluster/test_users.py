@@ -88,6 +88,42 @@ def test_a_remembered_answer_is_for_its_user_alone(guarded):
     assert put("root", "open sesame", b"hidden") == b"secret"
 
 
+def test_a_replay_needs_the_permissions_of_its_request(guarded):
+    node = guarded.nodes[0]
+    guarded.etcdctl(*ROOT, "put", "lent", "secret")
+    guarded.etcdctl(*ROOT, "role", "grant-permission", "writer", "read", "lent")
+
+    def read(key, *metadata):
+        request = etcdrpc.TxnRequest(success=[{"request_range": {"key": key}}, {"request_put": {"key": b"care/seen"}}])
+        metadata = [("token", token_of(guarded, node, "writer", "www")), *metadata]
+        return etcdrpc.KVStub(node.channel()).Txn(request, metadata=metadata, timeout=PATIENCE_S)
+    attempts = ([("strongroom-request-id", "cd" * 16)],
+                [("strongroom-request-id", "ce" * 16), ("strongroom-request-tag", "01" * 16)])
+    for metadata in attempts:
+        assert read(b"lent", *metadata).responses[0].response_range.kvs[0].value == b"secret"
+    guarded.etcdctl(*ROOT, "role", "revoke-permission", "writer", "lent")
+    for metadata in attempts:
+        for key, error in ((b"lent", "permission denied"), (b"care/harmless", "already used")):
+            with pytest.raises(grpc.RpcError, match=error):
+                read(key, *metadata)
+
+
+def test_request_ids_with_passwords(guarded):
+    stubs = [etcdrpc.AuthStub(node.channel()) for node in guarded.nodes]
+    once = ("strongroom-request-id", "00112233-4455-6677-8899-aabbccddeeff")
+    root = {"metadata": [("token", token_of(guarded, guarded.nodes[0], "root", "open sesame")), once],
+            "timeout": PATIENCE_S}
+    for stub in stubs:  # each node hashes it again
+        stub.UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="first"), **root)
+    with pytest.raises(grpc.RpcError, match="already used"):
+        stubs[0].UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="second"), **root)
+    for stub in stubs:  # a login ignores the ID: each token is valid
+        token = stub.Authenticate(etcdrpc.AuthenticateRequest(name="retried", password="first"), metadata=[once],
+                                  timeout=PATIENCE_S).token
+        stub.UserGet(etcdrpc.AuthUserGetRequest(name="retried"), metadata=[("token", token)], timeout=PATIENCE_S)
+    stubs[0].UserDelete(etcdrpc.AuthUserDeleteRequest(name="retried"), metadata=root["metadata"][:1], timeout=PATIENCE_S)
+
+
 def get(cluster, node, token, key):
     stub = etcdrpc.KVStub(cluster.channel(node.client_port))
     return stub.Range(etcdrpc.RangeRequest(key=key), metadata=[("token", token)],

@@ -158,6 +158,8 @@ TEST(a_repeat_gets_the_first_answer)
     if (last->status->exactly_once) {
         EXPECT(OK, counter_add, db, T("n"), 1, WITH(.repeat = &id));
         assert_int_equal(last->number, 1);
+        EXPECT(INVALID, counter_add, db, T("n"), 2, WITH(.repeat = &id));
+        EXPECT(INVALID, counter_add, db, T("m"), 1, WITH(.repeat = &id));
         id.bytes[8] ^= 1; /* one that never arrived */
         EXPECT(TIMEOUT, counter_add, db, T("n"), 1, WITH(.repeat = &id));
         EXPECT(TIMEOUT, counter_add, db, T("n"), 1, WITH(.repeat = &id));

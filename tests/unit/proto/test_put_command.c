@@ -46,6 +46,7 @@ static struct sr_buf put_with(unsigned fields)
     command.origin = has[10] ? UINT64_C(0x0102030405060708) : 0;
     command.sequence = command.origin * 3;
     command.request_id = (ProtobufCBinaryData){has[11] ? SR_REQUEST_ID_BYTES : 0, bytes};
+    command.request_digest = has[11] ? UINT64_C(0x1122334455667788) : 0;
     command.actor = has[12] ? name : none;
     command.wall_ms = has[13] ? UINT64_C(1800000000000) : 0;
     command.client = (ProtobufCBinaryData){has[14] ? 9 : 0, bytes + 1};

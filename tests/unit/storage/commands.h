@@ -296,6 +296,7 @@ static inline Strongroom__Command *with_id(Strongroom__Command *command, uint64_
     command->request_id.data = commands_alloc(16);
     command->request_id.len = 16;
     memcpy(command->request_id.data, &number, sizeof(number));
+    command->request_digest = ~number; /* a replay shows that it was kept */
     return command;
 }
 

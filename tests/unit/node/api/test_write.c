@@ -128,7 +128,9 @@ static void command_says_who_and_when(void **state)
     assert_true(command->sequence != 0 && command->sequence == proposal->sequence);
     assert_string_equal(command->actor, "tester");
     assert_int_equal(command->request_id.len, 16);
-    assert_memory_equal(command->request_id.data, test->call.request_id, 16);
+    /* The ID is the key of the digest, so the log must not have it. */
+    assert_memory_not_equal(command->request_id.data, test->call.request_id, 16);
+    assert_true(command->request_digest != 0);
     assert_true(command->wall_ms >= before_ms && command->wall_ms <= sr_clock_wall_ms());
     assert_int_equal(command->operation_case, STRONGROOM__COMMAND__OPERATION_PUT);
     assert_memory_equal(command->put->key.data, "k", 1);

@@ -83,6 +83,11 @@ static void request_ids(void **state)
     for (size_t i = 0; i < sizeof(id); i++) {
         assert_int_equal(id[i], i * 0x11);
     }
+    uint8_t uuid[16] = {0};
+    assert_true(grpc_parse_request_id(sr_bytes_of("00112233-4455-6677-8899-aabbccddeeff"), uuid));
+    assert_memory_equal(uuid, id, sizeof(id));
+    assert_false(grpc_parse_request_id(sr_bytes_of("0011223-34455-6677-8899-aabbccddeeff"), id));
+    assert_false(grpc_parse_request_id(sr_bytes_of("00112233445566778899aabbccddeeff0011"), id));
     assert_false(grpc_parse_request_id(sr_bytes_of("00112233445566778899aAbBcCdDeEf"), id));
     assert_false(grpc_parse_request_id(sr_bytes_of("00112233445566778899aAbBcCdDeEfG"), id));
     assert_false(grpc_parse_request_id(sr_bytes_of("00112233445566778899aAbBcCdDeEfF0"), id));

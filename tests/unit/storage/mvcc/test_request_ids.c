@@ -40,6 +40,9 @@ static void a_retry_takes_effect_once(void **state)
         let_happen(fixture, way);
         int64_t now = sr_store_revision(fixture->store);
         assert_int_equal(applied(fixture, with_id(put_text(key, "once"), (uint64_t)way)), first);
+        Strongroom__Command *different = with_id(put_text(key, "different"), (uint64_t)way);
+        different->request_digest++;
+        apply_fails(fixture, different, SR_API_REQUEST_ID_REUSED);
         assert_int_equal(sr_store_revision(fixture->store), now);
         assert_non_null(strstr(pair_of(fixture, key), "=then"));
     }
