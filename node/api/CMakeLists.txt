@@ -56,6 +56,7 @@ strongroom_library(sr_api
         watch_history.c
         watch_index.c
         watch_live.c
+        watch_progress.c
         watch_send.c
         watcher.c
         watches.c

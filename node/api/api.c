@@ -107,6 +107,7 @@ static void on_drain(void *arg)
     struct sr_service *service = arg;
     service->is_draining = true;
     service_audit_tick(service, UINT64_MAX);
+    service_watches_drain(service);
     service_streams_fail_all(service, SR_API_STOPPED);
 }
 

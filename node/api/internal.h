@@ -249,6 +249,8 @@ bool service_watches_mail(struct sr_service *service, const struct sr_mail *mail
 void service_watches_unblock(struct sr_service *service);
 /* Deliver events for one turn, and ask for another one if there are more. */
 void service_watches_turn(struct sr_service *service);
+/* Send the last events and progress notifications before the streams are closed. */
+void service_watches_drain(struct sr_service *service);
 
 /* lease.c: etcd's Lease */
 void service_lease_grant(struct sr_service *service, struct sr_call *call,

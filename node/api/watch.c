@@ -120,13 +120,6 @@ static bool cancel_watcher(struct service_watches *watches, struct watch_stream 
     return true;
 }
 
-/* Whether @watcher has been sent everything up to @revision, and wants events from there on. */
-static bool is_synced(const struct watcher *watcher, int64_t revision)
-{
-    return watcher->state == WATCHER_LIVE &&
-           watcher->place.revision <= revision + !watcher->is_future;
-}
-
 /* Tell how far all watchers of the call are, if all are in sync. Otherwise say nothing: the client
  * asks again. */
 static bool tell_progress(struct service_watches *watches, struct watch_stream *stream)
@@ -138,7 +131,7 @@ static bool tell_progress(struct service_watches *watches, struct watch_stream *
         return false;
     }
     for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = at->next) {
-        if (!is_synced(sr_container(at, struct watcher, of_stream), revision)) {
+        if (!watcher_is_synced(sr_container(at, struct watcher, of_stream), revision)) {
             return true;
         }
     }
@@ -183,22 +176,6 @@ static bool on_message(struct sr_service *service, struct service_stream *stream
         watch->first.size > 0 ||
         !take_request(service->watches, watch, (const Etcdserverpb__WatchRequest *)message);
     return !watch->has_refused;
-}
-
-/* Those who asked for it hear how far they are, unless they had events since the last time. */
-static void notify_progress(struct service_watches *watches, struct watch_stream *stream)
-{
-    int64_t revision = watch_live_revision(watches);
-    for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = at->next) {
-        struct watcher *watcher = sr_container(at, struct watcher, of_stream);
-        Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
-        response.watch_id = watcher->id;
-        if (watcher->tells_progress && watcher->was_quiet && is_synced(watcher, revision) &&
-            !watch_is_blocked(stream, NULL)) {
-            (void)watch_send(watches, stream, revision, &response);
-        }
-        watcher->was_quiet = true;
-    }
 }
 
 /* A tenth more at random: those that began together do not stay together. */
@@ -253,8 +230,9 @@ static void on_tick(struct sr_service *service, struct service_stream *stream, u
         watch->progress_ns = now_ns + progress_interval_ns(service->watches);
     } else if (now_ns >= watch->progress_ns) {
         watch->progress_ns = now_ns + progress_interval_ns(service->watches);
-        notify_progress(service->watches, watch);
+        watch_progress_periodic(service->watches, watch);
     }
+    watch_progress_compacted(service->watches, watch);
     watch_unblock(service->watches, watch); /* comes last: it may end the call */
 }
 
@@ -308,6 +286,7 @@ void service_watch(struct sr_service *service, struct sr_call *call, ProtobufCMe
     static const struct service_stream_kind kind = {
         .message = on_message, .half_close = on_half_close, .tick = on_tick, .free = on_free};
     struct watch_stream *watch = sr_zalloc(sizeof(*watch));
+    watch->compacted = sr_store_compact_revision(service->context->store);
     watch->audit_epoch = service_audit_record(service)->policy_epoch;
     sr_list_init(&watch->all);
     sr_list_init(&watch->blocked);

@@ -36,6 +36,7 @@ struct watch_stream {
     const struct watcher *fragmenting;
     int64_t next_id;
     uint64_t progress_ns; /* when to tell the progress next */
+    int64_t compacted;    /* the compact revision that progress was last sent for */
 
     /* Who watches (watch_access.c); empty while authentication is off. */
     char user[SR_USER_NAME_BYTES_MAX + 1];
@@ -192,6 +193,20 @@ static inline int64_t watch_live_revision(const struct service_watches *watches)
 {
     return watches->next.revision - 1;
 }
+
+/* Whether @watcher has been sent everything up to @revision, and wants events from there on. */
+static inline bool watcher_is_synced(const struct watcher *watcher, int64_t revision)
+{
+    return watcher->state == WATCHER_LIVE &&
+           watcher->place.revision <= revision + !watcher->is_future;
+}
+
+/* ---- watch_progress.c: only watchers with progress_notify are notified ---- */
+
+/* Notify the watchers that had no event since the previous call. */
+void watch_progress_periodic(struct service_watches *watches, struct watch_stream *stream);
+/* Notify the watchers once after each compaction. Call it on every tick. */
+void watch_progress_compacted(struct service_watches *watches, struct watch_stream *stream);
 
 /* ---- watch_history.c ---- */
 

@@ -569,6 +569,33 @@ static void quiet_watchers_hear_how_far_they_are(void **state)
     call_cancel(world, test);
 }
 
+static void progress_is_sent_with_a_compaction_and_before_shutdown(void **state)
+{
+    struct world *world = *state;
+    create_request create = range("a", "");
+    create.progress_notify = true;
+    struct test_call *test = watch(world, create);
+    assert_true(watch_more(world, test, range("a", ""))); /* this one gets no notifications */
+    put(world, "a", "2");
+    put(world, "b", "3");
+    put(world, "b", "4");
+    sr_buf_clear(&test->sent);
+    compact(world, 4);
+    test->takes_nothing = true;
+    tick(world, SECOND_NS);
+    test->takes_nothing = false;
+    for (int i = 0; i < 3; i++) {
+        tick(world, SECOND_NS);
+    }
+    expect(test, "0 4");
+    expect(test, "");
+    put(world, "b", "5");
+    world->handler.on_drain(world->handler.arg);
+    expect(test, "0 5");
+    expect(test, "");
+    expect_error(test, SR_API_STOPPED);
+}
+
 /* A message of several events that is too large comes in pieces, if the client can join them. */
 static void large_messages_come_in_fragments(void **state)
 {
@@ -690,6 +717,7 @@ int main(void)
         TEST(progress_never_runs_ahead),
         TEST(quiet_watchers_hear_how_far_they_are),
         TEST(an_event_published_during_a_read_is_not_skipped),
+        TEST(progress_is_sent_with_a_compaction_and_before_shutdown),
         TEST(large_messages_come_in_fragments),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
