@@ -85,13 +85,13 @@ static bool is_descendant(pid_t pid)
     return false;
 }
 
-void job_signal(const struct job *job, int number)
+void job_signal(const struct job *job, int number, pid_t spared)
 {
     /* The list is made first: what a process starts in order to clean up must not get the signal.
      */
     struct dirent **entries = NULL;
     int count = scandir("/proc", &entries, NULL, NULL);
-    if (job->pid > 0) {
+    if (job->pid > 0 && job->pid != spared) {
         kill(job->pid, number);
     }
     for (int i = 0; i < count; i++) {

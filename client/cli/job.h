@@ -20,7 +20,7 @@ struct job {
 void job_start(struct job *job, const char *who, char **argv, const sigset_t *blocked);
 /* Take note of the processes that have ended. Returns whether any is left. It does not wait. */
 bool job_reap(struct job *job);
-/* Send the signal @number to all processes of the job. */
-void job_signal(const struct job *job, int number);
+/* Send the signal @number to all processes of the job but @spared, which may be 0. */
+void job_signal(const struct job *job, int number, pid_t spared);
 
 #endif

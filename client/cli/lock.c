@@ -5,20 +5,22 @@
  *   wait for the lock ──► run the job ──► end what is left of it ──► release
  *
  * The job must be gone before anybody else can get the lock. So it is not ended when the lease has
- * expired, but when a quarter of it is left. A watch tells if somebody takes the lock away sooner.
+ * expired, but when a quarter of it is left. A watch reports if the key is deleted sooner, and a
+ * supervisor process kills the job if this one is killed or stopped (decision 0072).
  */
 #include <inttypes.h>
 #include <limits.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "client/cli/invocation.h"
-#include "client/cli/job.h"
+#include "client/cli/supervisor.h"
 
 #define DEFAULT_TTL_SECONDS 15
 #define TICK_MS             50
 #define GRACE_MAX_MS        10000
+#define GRACE_LOST_MS       1000 /* the next holder may be running */
+#define REWATCH_MS          500
 
 static void print_help(void)
 {
@@ -27,7 +29,7 @@ static void print_help(void)
           "Waits for the lock NAME, runs COMMAND, gives the lock up, and exits as COMMAND did.\n"
           "Processes that COMMAND leaves behind are ended first. If the lock is lost, or is about\n"
           "to expire, they all get SIGTERM, and SIGKILL a fifth of the time to live later, after\n"
-          "10 seconds at most. Then the exit code is 6.\n"
+          "10 seconds at most, or 1 second if the lock is lost. Then the exit code is 6.\n"
           "\n"
           "A machine can be paused for longer than a lock lives. So write records with --fence,\n"
           "and give other systems the fencing token. The environment of COMMAND has:\n"
@@ -38,7 +40,8 @@ static void print_help(void)
           "\n"
           "  --ttl SECONDS        the time to live: how long the lock outlasts us (default 15)\n"
           "  --try                exit with 4 if somebody holds the lock\n"
-          "  --for SECONDS        exit with 4 if we do not get the lock in this time\n" REMOTE_HELP,
+          "  --for SECONDS        exit with 4 if the lock is still held after this time, and\n"
+          "                       with 1 if the cluster is unavailable\n" REMOTE_HELP,
           stdout);
 }
 
@@ -47,11 +50,15 @@ struct holder {
     int signal_fd;
     sigset_t blocked_before;
     struct strongroom_lock lock;
-    struct job job;
+    struct supervisor supervisor;
     bool is_waiting;
-    int exit_code; /* of the wait */
+    int exit_code; /* of the wait, or WAIT_AGAIN */
     bool is_taken_away;
+    int64_t unwatched_ms; /* since when a deletion of the key would go unnoticed; 0: it would not */
+    int64_t rewatch_ms;   /* when to start the watch again; 0: it is running or starting */
 };
+
+#define WAIT_AGAIN (-1) /* the lease expired before the job was started */
 
 /* Let the client work for a moment. Returns a signal that asks us to end, or 0. */
 static int take_turn(struct holder *holder)
@@ -62,8 +69,9 @@ static int take_turn(struct holder *holder)
         return 0;
     }
     /* The job gets Ctrl-C from the terminal itself. */
-    if (holder->job.pid > 0 && (info.ssi_code != SI_KERNEL || info.ssi_signo == SIGHUP)) {
-        kill(holder->job.pid, (int)info.ssi_signo);
+    pid_t pid = holder->supervisor.process.pid;
+    if (pid > 0 && (info.ssi_code != SI_KERNEL || info.ssi_signo == SIGHUP)) {
+        kill(pid, (int)info.ssi_signo);
     }
     return (int)info.ssi_signo;
 }
@@ -78,11 +86,13 @@ static void on_acquired(void *arg, const struct strongroom_result *result)
     holder->is_waiting = false;
     if (result->code == STRONGROOM_OK) {
         holder->lock = *result->lock;
-    } else if (result->code == STRONGROOM_UNAVAILABLE && (call->options.flags & STRONGROOM_TRY)) {
+    } else if (result->code == STRONGROOM_EXPIRED) {
+        holder->exit_code = WAIT_AGAIN;
+    } else if (result->count > 0 && (call->options.flags & STRONGROOM_TRY)) {
         holder->exit_code =
             output_failure(call->command, EXIT_CONFLICT, "leave out --try to wait for it",
                            "somebody holds the lock");
-    } else if (result->code == STRONGROOM_TIMEOUT && call->wait_seconds > 0) {
+    } else if (result->count > 0) {
         holder->exit_code =
             output_failure(call->command, EXIT_CONFLICT, "wait for longer, with --for",
                            "we did not get the lock in time");
@@ -91,16 +101,13 @@ static void on_acquired(void *arg, const struct strongroom_result *result)
     }
 }
 
-static int wait_for_lock(struct holder *holder)
+/* @timeout_ms: as in struct strongroom_options. */
+static int wait_for_lock(struct holder *holder, uint32_t timeout_ms)
 {
     struct invocation *call = holder->call;
-    struct strongroom_options options = {.timeout_ms = (uint32_t)call->wait_seconds * 1000,
-                                         .flags = call->options.flags,
-                                         .done = on_acquired,
-                                         .arg = holder};
-    if (options.timeout_ms == 0 && !(options.flags & STRONGROOM_TRY)) {
-        options.timeout_ms = STRONGROOM_FOREVER;
-    }
+    struct strongroom_options options = {
+        .timeout_ms = timeout_ms, .flags = call->options.flags, .done = on_acquired, .arg = holder};
+    holder->exit_code = EXIT_DONE;
     if (strongroom_acquire(call->client, invocation_word(call, 0), call->ttl_seconds, &options,
                            invocation_result(call)) != STRONGROOM_OK) {
         return invocation_fail(call);
@@ -119,7 +126,20 @@ static int wait_for_lock(struct holder *holder)
     return holder->exit_code;
 }
 
-/* If the watch fails, the lease is left to tell of a loss. */
+/* ---- Watching the key: read it with the fence, then watch from that revision ---- */
+
+static struct strongroom_bytes key_of(const struct holder *holder)
+{
+    return (struct strongroom_bytes){holder->lock.key, holder->lock.key_size};
+}
+
+static void watch_later(struct holder *holder)
+{
+    int64_t now_ms = supervisor_now_ms();
+    holder->unwatched_ms = holder->unwatched_ms != 0 ? holder->unwatched_ms : now_ms;
+    holder->rewatch_ms = now_ms + REWATCH_MS;
+}
+
 static void on_change(void *arg, const struct strongroom_result *result)
 {
     struct holder *holder = arg;
@@ -128,25 +148,44 @@ static void on_change(void *arg, const struct strongroom_result *result)
     for (size_t i = 0; i < result->event_count; i++) {
         holder->is_taken_away |= result->events[i].is_delete;
     }
-    if (result->code == STRONGROOM_OK && holder->call->stream != NULL) {
-        (void)strongroom_next(holder->call->stream, &options, NULL);
+    if (result->code == STRONGROOM_OK && holder->call->stream != NULL &&
+        strongroom_next(holder->call->stream, &options, NULL) == STRONGROOM_OK) {
+        holder->unwatched_ms = 0;
+    } else {
+        watch_later(holder);
     }
 }
 
-/* The read shows that the key has not gone before the watch began. */
-static int watch_lock(struct holder *holder)
+static void on_read(void *arg, const struct strongroom_result *result)
+{
+    struct holder *holder = arg;
+    struct invocation *call = holder->call;
+    struct strongroom_options options = {
+        .revision = result->revision + 1, .done = on_change, .arg = holder};
+    holder->is_taken_away |= result->code == STRONGROOM_EXPIRED;
+    if (result->code != STRONGROOM_OK ||
+        strongroom_watch(call->client, key_of(holder), &call->stream, &options, NULL) !=
+            STRONGROOM_OK) {
+        watch_later(holder);
+    }
+}
+
+static void watch_if_due(struct holder *holder)
 {
     struct invocation *call = holder->call;
-    struct strongroom_bytes key = {holder->lock.key, holder->lock.key_size};
-    struct strongroom_options fenced = {.fence = &holder->lock};
-    if (strongroom_watch(call->client, key, &call->stream, NULL, invocation_result(call)) !=
-            STRONGROOM_OK ||
-        strongroom_get(call->client, key, &fenced, invocation_result(call)) != STRONGROOM_OK) {
-        return invocation_fail(call);
+    struct strongroom_options options = {.fence = &holder->lock, .done = on_read, .arg = holder};
+    if (holder->rewatch_ms == 0 || supervisor_now_ms() < holder->rewatch_ms) {
+        return;
     }
-    on_change(holder, call->result);
-    return EXIT_DONE;
+    holder->rewatch_ms = 0;
+    strongroom_stream_close(call->stream);
+    call->stream = NULL;
+    if (strongroom_get(call->client, key_of(holder), &options, NULL) != STRONGROOM_OK) {
+        watch_later(holder);
+    }
 }
+
+/* ---- Running the job ---- */
 
 static void export_lock(const struct strongroom_lock *lock)
 {
@@ -164,48 +203,125 @@ static int64_t left_ms(const struct holder *holder)
     return strongroom_lease_left_ms(holder->call->client, holder->lock.lease);
 }
 
+static int64_t ttl_ms(const struct holder *holder)
+{
+    return holder->call->ttl_seconds * 1000;
+}
+
+/* When the supervisor kills the job. The clock is read first, so a pause only makes it earlier. */
+static int64_t kill_deadline_ms(const struct holder *holder)
+{
+    int64_t now_ms = supervisor_now_ms();
+    return now_ms + left_ms(holder) - ttl_ms(holder) / 25;
+}
+
+/* Why the job must not run. NULL: it may. */
+static const char *danger_of(const struct holder *holder)
+{
+    if (holder->is_taken_away) {
+        return "the lock is lost";
+    }
+    if (left_ms(holder) <= ttl_ms(holder) / 4 + TICK_MS) {
+        return "the lock could not be renewed in time";
+    }
+    bool is_blind = holder->unwatched_ms != 0 &&
+                    supervisor_now_ms() - holder->unwatched_ms > ttl_ms(holder) * 3 / 4;
+    return is_blind ? "the lock could not be watched" : NULL;
+}
+
 static void end_job(struct holder *holder)
 {
-    uint64_t grace_ms = (uint64_t)holder->call->ttl_seconds * 1000 / 5;
-    uint64_t kill_ns =
-        sr_clock_monotonic_ns() + (grace_ms < GRACE_MAX_MS ? grace_ms : GRACE_MAX_MS) * 1000000;
-    if (job_reap(&holder->job)) {
-        job_signal(&holder->job, SIGTERM);
+    struct job *process = &holder->supervisor.process;
+    int64_t began_ms = supervisor_now_ms();
+    if (job_reap(process)) {
+        job_signal(process, SIGTERM, process->pid);
     }
-    while (job_reap(&holder->job)) {
-        if (sr_clock_monotonic_ns() >= kill_ns) {
-            job_signal(&holder->job, SIGKILL);
+    while (job_reap(process)) {
+        int64_t waited_ms = supervisor_now_ms() - began_ms;
+        if (waited_ms >= ttl_ms(holder) / 5 ||
+            waited_ms >= (holder->is_taken_away ? GRACE_LOST_MS : GRACE_MAX_MS)) {
+            job_signal(process, SIGKILL, 0);
         }
         take_turn(holder);
+        supervisor_extend(&holder->supervisor, kill_deadline_ms(holder));
     }
 }
 
-static bool is_safe(const struct holder *holder)
+/* A call about the lock is of no use after its lease has expired. */
+static struct strongroom_options within_lease(const struct holder *holder)
 {
-    return !holder->is_taken_away &&
-           left_ms(holder) > holder->call->ttl_seconds * 1000 / 4 + TICK_MS;
+    int64_t left = left_ms(holder);
+    return (struct strongroom_options){
+        .timeout_ms = left < holder->call->remote.timeout_ms ? (uint32_t)left + 1 : 0};
+}
+
+/* Whether the key was deleted just now, before the watch could report it. */
+static bool is_gone(struct holder *holder)
+{
+    struct strongroom_options options = within_lease(holder);
+    options.fence = &holder->lock;
+    return strongroom_get(holder->call->client, key_of(holder), &options, NULL) ==
+           STRONGROOM_EXPIRED;
 }
 
 static int run_job(struct holder *holder)
 {
-    bool is_held = is_safe(holder);
-    if (is_held) {
-        export_lock(&holder->lock);
-        job_start(&holder->job, "strongroom lock", holder->call->words + 1,
-                  &holder->blocked_before);
+    struct invocation *call = holder->call;
+    struct supervisor *supervisor = &holder->supervisor;
+    export_lock(&holder->lock);
+    if (!supervisor_start(supervisor, "strongroom lock", call->words + 1, &holder->blocked_before,
+                          kill_deadline_ms(holder))) {
+        return output_failure(call->command, EXIT_FAILED, "free memory or processes, and try again",
+                              "cannot start the command: %m");
     }
-    while (is_held && holder->job.pid > 0) {
+    holder->unwatched_ms = holder->rewatch_ms = supervisor_now_ms();
+    const char *danger = NULL;
+    int code = -1;
+    while (code < 0 && danger == NULL) {
+        watch_if_due(holder);
         take_turn(holder);
-        job_reap(&holder->job);
-        is_held = is_safe(holder);
+        supervisor_extend(supervisor, kill_deadline_ms(holder));
+        job_reap(&supervisor->process);
+        code = supervisor_exit_code(supervisor);
+        danger = danger_of(holder);
     }
-    const char *reason =
-        holder->is_taken_away ? "the lock is lost" : "the lock could not be renewed in time";
     end_job(holder);
-    return is_held ? holder->job.exit_code
-                   : output_failure(holder->call->command, EXIT_LOST,
-                                    "look at how far the command came, and run it again",
-                                    "%s, so the command was ended", reason);
+    const char *advice = "look at how far the command came, and run it again";
+    if (code < 0 || supervisor_has_expired(supervisor)) {
+        return output_failure(call->command, EXIT_LOST, advice, "%s, so the command was ended",
+                              danger != NULL ? danger : "the lock could not be renewed in time");
+    }
+    if (holder->is_taken_away || is_gone(holder)) {
+        return output_failure(call->command, EXIT_LOST, advice,
+                              "the lock is lost, and the command has exited with %d", code);
+    }
+    return code;
+}
+
+static void release(struct holder *holder)
+{
+    struct strongroom_options options = within_lease(holder);
+    if (left_ms(holder) > 0) {
+        (void)strongroom_release(holder->call->client, &holder->lock, &options, NULL);
+    }
+}
+
+/* Wait for the lock. After an outage that outlasts the lease, enter the queue again. */
+static int acquire(struct holder *holder)
+{
+    const struct invocation *call = holder->call;
+    bool is_bounded = call->wait_seconds > 0 || (call->options.flags & STRONGROOM_TRY) != 0;
+    int64_t limit_ms = call->wait_seconds > 0 ? call->wait_seconds * 1000 : call->remote.timeout_ms;
+    int64_t until_ms = supervisor_now_ms() + limit_ms;
+    for (; !is_bounded || limit_ms > 0; limit_ms = until_ms - supervisor_now_ms()) {
+        int code = wait_for_lock(holder, is_bounded ? (uint32_t)limit_ms : STRONGROOM_FOREVER);
+        if (code != WAIT_AGAIN && (code != EXIT_DONE || danger_of(holder) == NULL)) {
+            return code;
+        }
+        release(holder);
+    }
+    return output_failure(call->command, EXIT_FAILED, "check `strongroom status`, and try again",
+                          "the lease could not be renewed while waiting for the lock");
 }
 
 static int hold_lock(struct invocation *call)
@@ -228,16 +344,9 @@ static int hold_lock(struct invocation *call)
         return output_failure(call->command, EXIT_FAILED, "raise `ulimit -n`", "signalfd: %m");
     }
     sigprocmask(SIG_BLOCK, &signals, &holder.blocked_before);
-    int code = wait_for_lock(&holder);
-    code = code == EXIT_DONE ? watch_lock(&holder) : code;
+    int code = acquire(&holder);
     code = code == EXIT_DONE ? run_job(&holder) : code;
-    /* To try for longer than the lock lives has no use. */
-    int64_t left = left_ms(&holder);
-    if (left > 0) {
-        struct strongroom_options options = {
-            .timeout_ms = left < call->remote.timeout_ms ? (uint32_t)left : 0};
-        (void)strongroom_release(call->client, &holder.lock, &options, NULL);
-    }
+    release(&holder);
     close(holder.signal_fd);
     return code;
 }

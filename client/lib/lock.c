@@ -18,6 +18,8 @@
 #include "client/lib/stream.h"
 
 #define LEASE_DIGITS "0123456789abcdef" /* as many as the longest id has */
+/* A deadline can fall into the read between two watches. */
+#define RECENT_MS 500
 
 /* The task of a candidate, or of an observer. */
 struct queue {
@@ -27,7 +29,8 @@ struct queue {
     call_step *look; /* after each change */
     struct strongroom_lock lock;
     struct strongroom_bytes value;
-    int64_t seen; /* -1: the observer does not wait */
+    int64_t seen;        /* -1: the observer does not wait */
+    uint64_t blocked_ms; /* when a predecessor was last known to exist; 0: never */
 };
 
 static void leave_queue(struct call *call)
@@ -35,6 +38,10 @@ static void leave_queue(struct call *call)
     struct queue *queue = call->task;
     stream_free(queue->watch);
     if (!call_is_ok(call) && queue->lock.lease != 0) {
+        enum strongroom_code code = call->result.code;
+        call->result.count = (code == STRONGROOM_TIMEOUT || code == STRONGROOM_UNAVAILABLE) &&
+                             queue->blocked_ms != 0 &&
+                             call->client->now_ms - queue->blocked_ms <= RECENT_MS;
         lease_abandon(call->client, queue->lock.lease);
     }
 }
@@ -61,6 +68,9 @@ static struct queue *new_queue(struct call *call, struct strongroom_bytes name, 
 static void on_change(struct call *call)
 {
     struct queue *queue = call->task;
+    if (stream_is_fed(queue->watch)) {
+        queue->blocked_ms = call->client->now_ms;
+    }
     stream_free(queue->watch);
     queue->watch = NULL;
     if (call_is_ok(call) || call->result.code == STRONGROOM_COMPACTED) {
@@ -103,6 +113,7 @@ static void on_predecessor(struct call *call)
         return;
     }
     int64_t left_ms = keeper_left_ms(call->client, queue->lock.lease);
+    queue->blocked_ms = call->result.record_count > 0 ? call->client->now_ms : 0;
     if (!call_is_ok(call) || left_ms == 0) {
         call_fail(call, STRONGROOM_EXPIRED, "our place in the queue has ended with its lease");
     } else if (call->result.record_count == 0) {

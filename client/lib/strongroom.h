@@ -196,7 +196,8 @@ int64_t strongroom_lease_left_ms(struct strongroom *client, int64_t lease);
  * lease lives: so pass options->fence with its writes, and lock->token to other systems. ---- */
 
 /* Wait for the lock @name, first come, first served. It gets a lease of its own, of @ttl_seconds.
- * Result: lock. UNAVAILABLE: with TRY, somebody holds it. EXPIRED: the lease ended meanwhile. */
+ * Result: lock. UNAVAILABLE with TRY, or TIMEOUT: count is 1 if another client holds the lock, and
+ * 0 if the cluster did not respond. EXPIRED: the lease expired meanwhile, as in an outage. */
 enum strongroom_code strongroom_acquire(struct strongroom *client, struct strongroom_bytes name,
                                         int64_t ttl_seconds,
                                         const struct strongroom_options *options,

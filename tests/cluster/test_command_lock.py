@@ -5,8 +5,10 @@ import os
 import signal
 import subprocess
 
+import pytest
 from cluster import PATIENCE_S, wait_for
-from command import next_line, sr  # noqa: F401
+from command import Command, next_line, sr  # noqa: F401
+from test_replica_check import metric
 
 HOLD = ("--", "sh", "-c", "echo $STRONGROOM_LOCK_TOKEN $STRONGROOM_LOCK_KEY; read line")
 # It ignores SIGTERM, and has an orphan in another session.
@@ -67,3 +69,74 @@ def test_a_lock_that_cannot_be_renewed(sr):
         finally:
             sr.nodes[0].process.send_signal(signal.SIGCONT)
         assert not os.path.exists(f"/proc/{orphan}") and b"renewed" in holder.stderr.read()
+
+
+def is_running(pid):
+    try:
+        with open(f"/proc/{pid}/stat", encoding="ascii") as stat:
+            return stat.read().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+@pytest.mark.parametrize("victim", ["command", "supervisor"])
+def test_a_killed_process_leaves_no_job(sr, victim):
+    job = ("--", "sh", "-c", "(setsid sleep 100 & echo $!); echo $PPID; read line")
+    with sr.start("lock", f"e-{victim}", "--ttl", "600", *job) as holder:
+        orphan, supervisor = int(next_line(holder)), int(next_line(holder))
+        os.kill(holder.pid if victim == "command" else supervisor, signal.SIGKILL)
+        wait_for(lambda: not is_running(orphan), "the job's child to be killed")
+        assert holder.wait(PATIENCE_S) == (-9 if victim == "command" else 137)
+
+
+def test_the_job_of_a_stopped_command_is_gone_before_the_next_holder(sr):
+    with sr.start("lock", "f", "--ttl", "3", *STUBBORN) as holder:
+        orphan = int(next_line(holder))
+        holder.send_signal(signal.SIGSTOP)
+        sr("lock", "f", "--", "test", "!", "-e", f"/proc/{orphan}")
+        holder.send_signal(signal.SIGCONT)
+        assert holder.wait(PATIENCE_S) == 6
+
+
+def test_a_loss_just_before_the_job_exits_is_reported(sr):
+    with sr.start("lock", "g", "--ttl", "600", "--", "sh", "-c", "echo $$ $STRONGROOM_LOCK_KEY; read line") as holder:
+        pid, key = next_line(holder).split()
+        holder.send_signal(signal.SIGSTOP)
+        sr("del", key)
+        holder.stdin.write(b"done\n")
+        wait_for(lambda: not is_running(pid), "the job to exit")
+        holder.send_signal(signal.SIGCONT)
+        assert holder.wait(PATIENCE_S) == 6 and b"exited with 0" in holder.stderr.read()
+
+
+def test_a_compacted_watch_is_started_again(sr):
+    [node] = sr.nodes
+    with sr.start("lock", "h", "--ttl", "600", *HOLD) as holder:
+        key = next_line(holder).split()[1]
+        wait_for(lambda: metric(node, "watchers") == 1, "the watch")
+        holder.send_signal(signal.SIGSTOP)
+        node.kill()
+        sr.cluster.start()
+        for _ in range(3):
+            sr("put", "other", "value")
+        sr.cluster.etcdctl("compact", str(sr.cluster.revision()))
+        holder.send_signal(signal.SIGCONT)
+        wait_for(lambda: metric(node, "watchers_given_up_total") == 1, "the watch to fail")
+        sr("del", key)
+        assert holder.wait(PATIENCE_S) == 6 and b"lost" in holder.stderr.read()
+
+
+def test_an_outage_is_not_reported_as_a_held_lock(cluster):
+    command = Command(cluster)
+    with command.start("lock", "i", "--ttl", "600", *HOLD) as holder:
+        next_line(holder)
+        with command.start("lock", "i", "--ttl", "2", "--", "echo", "runs") as standby:
+            wait_for(lambda: int(command("range", "i/", "--count")) == 2, "the queue")
+            for node in cluster.nodes[1:]:
+                node.kill()
+            command.fails(1, "lock", "free", "--for", "3", "--", "true")  # outlasts the standby's lease
+            for node in cluster.nodes[1:]:
+                node.start()
+            cluster.wait_ready()
+            holder.terminate()
+            assert next_line(standby) == "runs" and standby.wait(PATIENCE_S) == 0
