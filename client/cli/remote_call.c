@@ -69,6 +69,8 @@ const char *sr_remote_advice(const struct strongroom_result *result)
         return "ask for a later revision";
     case STRONGROOM_EXPIRED:
         return "stop the work that depends on it, and get a new lock or lease";
+    case STRONGROOM_REPLACED:
+        return "the new cluster may lack recent writes: check the records, and run this again";
     case STRONGROOM_INVALID:
         return "correct the command; --help has more";
     default:

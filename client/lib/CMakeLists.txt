@@ -3,7 +3,7 @@
 add_library(strongroom_parts OBJECT
     address.c cache.c call.c call_public.c client.c cluster.c config.c connection.c connection_receive.c
     credentials.c endpoint.c fatal.c keeper.c kv.c lease.c lock.c login.c lookup.c loop.c operation.c pool.c
-    probe.c range.c raw.c records.c request_id.c result.c retry.c routing.c stream.c transport.c txn.c watch.c)
+    probe.c range.c raw.c records.c replacement.c request_id.c result.c retry.c routing.c stream.c transport.c txn.c watch.c)
 set(needed PkgConfig::libnghttp2 PkgConfig::openssl PkgConfig::libprotobuf-c)
 target_link_libraries(strongroom_parts PUBLIC sr_proto ${needed})
 add_custom_command(OUTPUT whole.o

@@ -197,6 +197,14 @@ static void end_read(struct call *call)
     release_cache(((struct cache_read *)call->task)->cache);
 }
 
+/* The records of a cluster that is being replaced may never have existed in its successor. */
+static bool may_be_stale(const struct call *call, const struct strongroom_cache *cache)
+{
+    const struct replacement *replacement = &call->client->replacement;
+    return (call->flags & STRONGROOM_STALE) != 0 && replacement->suspected_ms == 0 &&
+           cache->stream->generation == replacement->generation;
+}
+
 static void look_into_cache(struct call *call)
 {
     const struct cache_read *read = call->task;
@@ -208,7 +216,7 @@ static void look_into_cache(struct call *call)
         return;
     }
     if (cache->revision == 0 || cache->revision < read->revision ||
-        !(stream_is_fed(cache->stream) || (call->flags & STRONGROOM_STALE) != 0)) {
+        !(stream_is_fed(cache->stream) || may_be_stale(call, cache))) {
         call_park(call, &cache->readers, call->client->now_ms + LOOK_AGAIN_MS, look_into_cache);
         return;
     }

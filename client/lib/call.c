@@ -45,6 +45,7 @@ struct call *call_new(struct strongroom *client, void *task)
     sr_list_init(&call->link);
     sr_list_init(&call->active);
     call->client = client;
+    call->generation = client->replacement.generation;
     call->is_chore = true;
     call->task = task;
     call->deadline_ms = CALL_NEVER;
@@ -180,6 +181,8 @@ static bool activate(struct call *call, enum call_state state, call_step *then)
     sr_list_append(&client->active, &call->active);
     if (call->is_chore ? client->is_closed : client->is_shut_down) {
         call_fail(call, STRONGROOM_CANCELLED, "the client was shut down");
+    } else if (call->generation != client->replacement.generation && !call_has(call, CALL_PROBE)) {
+        call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
     } else if (state == CALL_PARKED && client->now_ms >= call->deadline_ms) {
         call_fail(call, STRONGROOM_TIMEOUT,
                   "the deadline has passed"); /* a tick may never see it */

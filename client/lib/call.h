@@ -79,6 +79,7 @@ struct call {
     struct sr_list link;   /* in the list of its state */
     struct sr_list active; /* in client.active, unless it is held or ready */
 
+    uint64_t generation; /* of the client's cluster, when the call began */
     bool is_chore;
     struct waiter *waiter;
     strongroom_done *done;

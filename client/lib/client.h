@@ -5,7 +5,7 @@
  *
  *   kv, txn, range, watch, lease, lock, records, cache    make requests of what the user wants
  *   call, loop                                            queue them, wait, deliver the results
- *   routing, retry, probe, login                          decide where they go, and whether again
+ *   routing, retry, probe, login, replacement             decide where they go, and whether again
  *   endpoint, connection, transport                       one node: HTTP/2, TLS, a socket
  *
  * Nothing here aborts for lack of memory: all of it comes from sr_try_alloc.
@@ -20,6 +20,17 @@
 #include "client/lib/login.h"
 
 #define CLIENT_ENDPOINTS_MAX 48 /* those of the config, and those that members advertise */
+
+/* See replacement.c. */
+struct replacement {
+    strongroom_done *on_follow; /* NULL: the client does not follow */
+    void *arg;
+    uint64_t generation;   /* counts replacements */
+    uint64_t suspected_ms; /* since when only another cluster responds; 0: that is not so */
+    bool is_replaced;      /* and not followed: calls fail */
+    uint64_t previous_id;  /* of the cluster that the client has left */
+    char message[CALL_MESSAGE_BYTES];
+};
 
 struct strongroom {
     pthread_mutex_t mutex;
@@ -46,6 +57,7 @@ struct strongroom {
     uint64_t term;       /* the greatest that had a leader */
     int64_t revision;    /* the greatest that a node has told of */
     uint32_t feature_level;
+    struct replacement replacement;
     uint64_t alert_since_ms; /* calls have trouble, so nodes are probed often */
     uint64_t alert_until_ms;
 

@@ -89,6 +89,8 @@ int client_configure(struct strongroom *client, const struct strongroom_config *
     client->timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : 10000;
     client->silence_ms = config->silence_ms != 0 ? config->silence_ms : 300;
     client->calls_max = config->calls_max != 0 ? config->calls_max : 16384;
+    client->replacement.on_follow = config->on_replaced;
+    client->replacement.arg = config->on_replaced_arg;
     client->only_endpoints = config->only_endpoints;
     int status =
         take_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err);

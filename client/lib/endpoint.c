@@ -86,6 +86,7 @@ void endpoint_fail(struct endpoint *endpoint, const char *reason)
     snprintf(endpoint->failure, sizeof(endpoint->failure), "%s", reason);
     enter(endpoint, ENDPOINT_IDLE,
           client_backoff_ms(client, endpoint->failures++, PAUSE_FIRST_MS, PAUSE_MOST_MS));
+    endpoint->other_cluster_id = 0;
     call_drop(endpoint->probe);
     endpoint->probe = NULL;
     connection_close(endpoint, endpoint->failure);

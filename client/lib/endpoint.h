@@ -60,9 +60,10 @@ struct endpoint {
     bool is_unlisted; /* no member advertises it any more */
     unsigned lot;     /* decides between equals, so that clients spread */
     enum endpoint_state state;
-    uint64_t due_ms;   /* the end of the pause, or of our patience with this state */
-    unsigned failures; /* in a row */
-    char failure[256]; /* the last one */
+    uint64_t due_ms;           /* the end of the pause, or of our patience with this state */
+    unsigned failures;         /* in a row */
+    char failure[256];         /* the last one */
+    uint64_t other_cluster_id; /* not 0: that failure was a response of this cluster */
     struct lookup *lookup;
     const struct addrinfo *untried;
     int polled_fd; /* -1: none */

@@ -59,6 +59,17 @@ static void wipe_login(struct call *call)
     sr_buf_wipe(&call->answer);
 }
 
+void login_reset(struct strongroom *client)
+{
+    struct login *login = &client->login;
+    call_drop(login->call);
+    explicit_bzero(login->token, sizeof(login->token));
+    login->number++;
+    login->refusal[0] = 0;
+    login->refusals = 0;
+    login->is_wanted = login->is_awaited = login->user[0] != 0;
+}
+
 void login_begin(struct strongroom *client)
 {
     struct login *login = &client->login;

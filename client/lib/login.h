@@ -28,5 +28,7 @@ bool login_may_help(const struct call *call, enum sr_api_error error);
 /* A node has refused the token of login @number. Calls wait for a newer one. False: there is no
  * user. */
 bool login_again(struct strongroom *client, uint64_t number);
+/* Discard the token, and log in again. */
+void login_reset(struct strongroom *client);
 
 #endif

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/thread.h"
+#include "client/lib/replacement.h"
 #include "client/lib/routing.h"
 
 #define TICK_BUSY_MS 10
@@ -82,6 +83,7 @@ static void tick(struct strongroom *client)
         }
     }
     set_tick(client, is_busy ? TICK_BUSY_MS : TICK_CALM_MS);
+    replacement_tick(client);
     routing_tick(client);
 }
 

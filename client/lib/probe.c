@@ -80,6 +80,7 @@ static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseH
     char reason[128] = "its answer has no header";
     if (header != NULL && (client->cluster_id == 0 || client->cluster_id == header->cluster_id)) {
         client->cluster_id = header->cluster_id;
+        endpoint->other_cluster_id = 0;
         endpoint->node.id = header->member_id;
         take_revision(endpoint, header->revision);
         return true;
@@ -89,6 +90,7 @@ static bool take_header(struct endpoint *endpoint, const Etcdserverpb__ResponseH
                  header->cluster_id, client->cluster_id);
     }
     endpoint_fail(endpoint, reason);
+    endpoint->other_cluster_id = header != NULL ? header->cluster_id : 0;
     return false;
 }
 

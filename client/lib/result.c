@@ -32,6 +32,7 @@ static const struct {
     CODE(NO_MEMORY, "free some memory or descriptors, and try again"),
     CODE(CANCELLED, "open it again if you still need it"),
     CODE(PROTOCOL, "check that the endpoint is the client port of a node"),
+    CODE(REPLACED, "discard what you have read, then open a new client or set config.on_replaced"),
 };
 
 #define CONSTANT(name, what, next)                                                                 \

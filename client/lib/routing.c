@@ -178,7 +178,10 @@ void routing_send(struct strongroom *client)
         struct call *call = call_of(client->sendable.next);
         struct endpoint *endpoint = choose(call);
         bool lacks_token = client->login.is_awaited && !call_has(call, CALL_URGENT);
-        if (client->now_ms >= call->deadline_ms) {
+        bool may_be_replaced = client->replacement.suspected_ms != 0 && !call_has(call, CALL_LOGIN);
+        if (client->replacement.is_replaced && !call_has(call, CALL_LOGIN)) {
+            call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
+        } else if (client->now_ms >= call->deadline_ms) {
             routing_fail(call, STRONGROOM_TIMEOUT, "the deadline has passed");
         } else if (call->maybe_done && !retry_is_safe(call)) {
             call_fail(call, STRONGROOM_OUTCOME_UNKNOWN,
@@ -188,7 +191,7 @@ void routing_send(struct strongroom *client)
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
         } else if (lacks_token && client->login.refusal[0] != 0) {
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.refusal);
-        } else if (endpoint == NULL || lacks_token) {
+        } else if (endpoint == NULL || lacks_token || may_be_replaced) {
             routing_delay(call, 1);
         } else if (connection_has_room(endpoint)) {
             send_to(endpoint, call);

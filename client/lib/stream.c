@@ -31,6 +31,7 @@ void *stream_new(struct call *call, const struct stream_kind *kind)
     }
     stream->kind = kind;
     stream->client = client;
+    stream->generation = call->generation;
     stream->flags = call->flags & STRONGROOM_FAIL_FAST;
     sr_arena_init(&stream->arena, ARENA_BYTES_MAX);
     sr_list_init(&stream->readers);
@@ -174,6 +175,10 @@ static void pump(struct strongroom_stream *stream)
 {
     struct sr_bytes packed;
     struct call *reader = reader_of(stream);
+    const struct replacement *replacement = &stream->client->replacement;
+    if (stream->generation != replacement->generation && stream->end != STRONGROOM_CANCELLED) {
+        stream_end(stream, STRONGROOM_REPLACED, replacement->message); /* drops what has arrived */
+    }
     if (reader != NULL) {
         memcpy(reader->url, stream->url, sizeof(reader->url));
     }

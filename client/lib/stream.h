@@ -26,6 +26,7 @@ struct strongroom_stream {
     const struct stream_kind *kind;
     struct strongroom *client;
     struct sr_arena arena; /* for the kind */
+    uint64_t generation;   /* as of a call */
     uint32_t flags;
     struct call *feed;
     uint64_t login;      /* that of the feed */

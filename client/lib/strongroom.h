@@ -11,8 +11,8 @@
  * A call tries again, at any node, until its deadline. It ends about 10 ms after that, or later
  * while a stream unpacks many megabytes. Calls that are under way together take effect in any
  * order. Besides the codes that it names, any call may end with TIMEOUT, UNAVAILABLE, INVALID,
- * UNAUTHENTICATED, DENIED, REFUSED, LIMIT, NO_MEMORY, CANCELLED or PROTOCOL, and any write with
- * OUTCOME_UNKNOWN or ANSWER_LOST.
+ * UNAUTHENTICATED, DENIED, REFUSED, LIMIT, NO_MEMORY, CANCELLED, PROTOCOL or REPLACED, and any
+ * write with OUTCOME_UNKNOWN or ANSWER_LOST.
  *
  * Threads. Any thread may call any function at any time, also from a completion, unless the
  * function says otherwise. Completions of a client run one at a time. Keep them short: leases are
@@ -29,6 +29,15 @@
  * reading the record can tell. An etcd knows no request ids. There, a write that may have arrived
  * is not sent again, and ends in that last way. One gap remains: a node that is frozen for more
  * than ten minutes with an attempt in its hands may apply it again when it wakes.
+ *
+ * Replacement. A restore, a recovery, or a new bootstrap makes a cluster with another ID, which may
+ * lack writes that the old one acknowledged. When for three seconds an endpoint belongs to another
+ * cluster and no node of the client's own has a leader, all calls, streams, and caches end with
+ * REPLACED (a write that may have arrived, with OUTCOME_UNKNOWN), and leases and locks are no
+ * longer renewed. During these seconds calls wait, even with STALE. New calls end with REPLACED
+ * too, unless the old cluster returns. With config->on_replaced, new calls go to the new cluster
+ * instead, if it is at one of config->endpoints. Open streams and caches again, and acquire locks
+ * again.
  */
 #ifndef STRONGROOM_H
 #define STRONGROOM_H
@@ -57,7 +66,7 @@ void strongroom_result_free(const struct strongroom_result *result);
 
 /* Make a client, which connects in the background. This reads the PEM files, and does not wait for
  * the network. @config NULL: all is from the environment. @ret is as in a call. The client stays
- * with the cluster that answers first: one that was restored from a backup needs a new client.
+ * with the cluster that answers first: see "Replacement".
  * INVALID, NO_MEMORY: *ret_client is NULL. */
 enum strongroom_code strongroom_open(const struct strongroom_config *config,
                                      struct strongroom **ret_client,
@@ -263,8 +272,8 @@ enum strongroom_code strongroom_cache_open(struct strongroom *client,
                                            const struct strongroom_result **ret);
 /* Read one key from the copy, which lags as a watch does. While the watch has no node, this waits,
  * unless STALE. To read your own write, pass its revision in the options, if it changed a key below
- * the prefix. Result: one of records, revision. NOT_FOUND. LIMIT, DENIED, UNAUTHENTICATED: the
- * cache has ended for good. */
+ * the prefix. Result: one of records, revision. NOT_FOUND. LIMIT, DENIED, UNAUTHENTICATED,
+ * REPLACED: the cache has ended for good. */
 enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
                                           struct strongroom_bytes key,
                                           const struct strongroom_options *options,

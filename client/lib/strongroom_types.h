@@ -40,7 +40,8 @@ enum strongroom_code {
     STRONGROOM_LIMIT = 13,          /* a bound of this library is reached */
     STRONGROOM_NO_MEMORY = 14,      /* or no descriptor, or no thread */
     STRONGROOM_CANCELLED = 15,      /* by you: a stream or the client was closed */
-    STRONGROOM_PROTOCOL = 16        /* the server's answer makes no sense */
+    STRONGROOM_PROTOCOL = 16,       /* the server's answer makes no sense */
+    STRONGROOM_REPLACED = 17        /* another cluster has replaced this one: see "Replacement" */
 };
 
 /* Any bytes. They are not followed by a zero: print them with "%.*s". */
@@ -48,6 +49,10 @@ struct strongroom_bytes {
     const char *data;
     size_t size;
 };
+
+struct strongroom_result;
+/* Gets the result of an asynchronous call, which is valid until this returns. */
+typedef void strongroom_done(void *arg, const struct strongroom_result *result);
 
 struct strongroom_config {
     /* "https://host:port,host:port,[::1]". One is enough, 32 are the most; the default port is
@@ -69,7 +74,11 @@ struct strongroom_config {
     /* Take what is NULL above from STRONGROOM_ENDPOINTS, _CACERT, _CERT, _KEY, _USER, _PASSWORD
      * and _ZONE. */
     bool from_environment;
-    uint64_t reserved[8];
+    /* Not NULL: follow a cluster that replaces this one, and run this as a completion, with the
+     * code REPLACED, each time. See "Replacement". */
+    strongroom_done *on_replaced;
+    void *on_replaced_arg;
+    uint64_t reserved[6];
 };
 
 /* Names one write. You may store it, and give it to another process, whose certificate has the same
@@ -186,9 +195,6 @@ enum strongroom_flag {
 };
 
 #define STRONGROOM_FOREVER UINT32_MAX /* as timeout_ms */
-
-/* Gets the result of an asynchronous call, which is valid until this returns. */
-typedef void strongroom_done(void *arg, const struct strongroom_result *result);
 
 /* How to make a call. NULL stands for all zero. */
 struct strongroom_options {

@@ -19,7 +19,7 @@ import pytest
 from cluster import BUILD, PATIENCE_S, wait_for
 
 PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "tests" / "cluster"
-PREFIX, TRY, FAIL_FAST, REPEATABLE = 1 << 0, 1 << 8, 1 << 9, 1 << 10
+PREFIX, STALE, TRY, FAIL_FAST, REPEATABLE = 1 << 0, 1 << 2, 1 << 8, 1 << 9, 1 << 10
 SOAK = os.environ.get("STRONGROOM_SOAK")
 soak_only = pytest.mark.skipif(not SOAK, reason="it takes long: set STRONGROOM_SOAK")
 

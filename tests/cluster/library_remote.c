@@ -5,6 +5,7 @@
  */
 #include <jansson.h>
 #include <malloc.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,7 @@ static struct strongroom_stream *stream;
 static struct strongroom_cache *cache;
 static struct strongroom_lock lock;
 static json_t *request;
+static atomic_int replacements;
 
 static const char *text(const char *name)
 {
@@ -40,6 +42,12 @@ static bool is(const char *call)
     return strcmp(text("call"), call) == 0;
 }
 
+static void on_replaced(void *arg, const struct strongroom_result *result)
+{
+    sr_check(result->code == STRONGROOM_REPLACED);
+    atomic_fetch_add((atomic_int *)arg, 1);
+}
+
 static void open_client(const struct strongroom_result **ret)
 {
     struct strongroom_config config = {
@@ -53,6 +61,8 @@ static void open_client(const struct strongroom_result **ret)
         .timeout_ms = (uint32_t)number("timeout_ms"),
         .silence_ms = (uint32_t)number("silence_ms"),
         .only_endpoints = number("only_endpoints"),
+        .on_replaced = number("follows") ? on_replaced : NULL,
+        .on_replaced_arg = &replacements,
     };
     strongroom_open(&config, &client, ret);
 }
@@ -142,6 +152,9 @@ static json_t *answer(void)
         struct mallinfo2 heap = mallinfo2();
         return json_pack("{ss sI}", "code", "OK", "number",
                          (json_int_t)(heap.uordblks + heap.hblkhd));
+    }
+    if (is("replacements")) {
+        return json_pack("{ss si}", "code", "OK", "number", atomic_load(&replacements));
     }
     if (is("set_password")) {
         return json_pack("{ss}", "code",

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Detects that the client's cluster was replaced, and ends the work that belongs to it.
+ */
+#ifndef SR_CLIENT_LIB_REPLACEMENT_H
+#define SR_CLIENT_LIB_REPLACEMENT_H
+
+#include "client/lib/client.h"
+
+/* Call this on every tick. It may fail calls and close connections. */
+void replacement_tick(struct strongroom *client);
+
+#endif
