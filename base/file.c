@@ -8,8 +8,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -99,4 +101,17 @@ int sr_file_replace(const char *path, const void *data, size_t size, struct sr_e
     }
     sr_free(fresh);
     return status;
+}
+
+int sr_file_verify_open(const char *path, int fd, struct sr_err *err)
+{
+    struct stat named;
+    struct stat opened;
+    bool is_there = stat(path, &named) == 0;
+    if ((!is_there && errno != ENOENT && errno != ENOTDIR) || fstat(fd, &opened) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "stat %s", path);
+    }
+    return is_there && named.st_dev == opened.st_dev && named.st_ino == opened.st_ino
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "%s was removed, replaced, or unmounted", path);
 }

@@ -20,6 +20,10 @@ int sr_file_sync_dir(const char *path, struct sr_err *err);
 /* The same for the directory that holds @path. */
 int sr_file_sync_parent(const char *path, struct sr_err *err);
 
+/* Check that @path still names the open file or directory @fd. SR_CORRUPT: it was removed,
+ * replaced, or unmounted. SR_IO, SR_NO_SPACE. */
+int sr_file_verify_open(const char *path, int fd, struct sr_err *err);
+
 /* Write @data to the file @path and sync it. A new file gets mode 0600, an old one is overwritten.
  * SR_IO, SR_NO_SPACE. */
 int sr_file_write(const char *path, const void *data, size_t size, struct sr_err *err);

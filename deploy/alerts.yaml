@@ -277,6 +277,14 @@ groups:
           summary: A node has an empty data directory and is not part of a cluster.
           description: "{{ $labels.member }} of {{ $labels.cluster }} serves nothing. Its /readyz page gives the reason."
           runbook_url: "docs/operations/alerts.md#strongroombootstrappending"
+      - alert: StrongroomRestartCheckFailed
+        expr: strongroom_restart_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A node may not start again.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} lacks a valid file that its next start needs."
+          runbook_url: "docs/operations/alerts.md#strongroomrestartcheckfailed"
       - alert: StrongroomReloadRefused
         expr: strongroom_reload_refused * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: warning}

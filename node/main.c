@@ -84,7 +84,7 @@ static void print_help(void)
          "SIGHUP reloads its configuration. SIGUSR2 seals it.\n"
          "\n"
          "  --config FILE   the node's configuration; deploy/strongroom.yaml documents it\n"
-         "  --check         check configuration, keys, certificates, ports and clock\n"
+         "  --check         check configuration, keys, certificates, data, ports and clock\n"
          "  --version       print the version\n"
          "  --help          print this\n"
          "\n"
@@ -320,7 +320,7 @@ int main(int argc, char **argv)
         return EXIT_CONFIG;
     }
     if (arguments.check) {
-        int found = sr_preflight(config, true, &err);
+        int found = sr_preflight(config, SR_PREFLIGHT_STORAGE, &err);
         code = sr_clock_check(config) && found == 0 ? EXIT_STOPPED : EXIT_CONFIG;
         if (code == EXIT_STOPPED) {
             printf("%s: ok\n", arguments.config);

@@ -189,6 +189,21 @@ static void start_scrubber(struct sr_node *node)
     node->scrubber = sr_scrubber_start(&options);
 }
 
+static void start_restart_check(struct sr_node *node)
+{
+    struct sr_restart_check_options options = {
+        .config = node->config,
+        .config_path = sr_reload_path(),
+        .dir = &node->dir,
+        .store = node->store,
+        .log = node->log,
+        .is_failing = &node->is_restart_check_failing,
+        .on_failure = on_failure,
+        .arg = node,
+    };
+    node->restart_check = sr_restart_check_start(&options);
+}
+
 static void start_rotation(struct sr_node *node)
 {
     struct sr_rotation_options options = {
@@ -246,6 +261,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     }
     start_controller(node);
     start_scrubber(node);
+    start_restart_check(node);
     start_rotation(node);
     sr_backups_start(node->backups, node->consensus);
     sr_node_start_services(node, loop_origins);
@@ -336,6 +352,7 @@ void sr_node_stop(struct sr_node *node)
         sr_consensus_stop(node->consensus);
     }
     sr_scrubber_stop(node->scrubber);
+    sr_restart_check_stop(node->restart_check);
     sr_join_server_free(node->join_server);
     sr_proposer_free(node->proposer);
     sr_backups_free(node->backups);

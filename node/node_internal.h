@@ -19,6 +19,7 @@
 #include "node/datadir/scrubber.h"
 #include "node/keys/rotation.h"
 #include "node/node.h"
+#include "node/restart_check.h"
 #include "node/snapshot/snapshots.h"
 
 #define LOOPS_MAX 8
@@ -40,6 +41,8 @@ struct sr_node {
     struct sr_snapshots *snapshots;
     struct sr_backups *backups;
     struct sr_scrubber *scrubber;
+    struct sr_restart_check *restart_check;
+    atomic_bool is_restart_check_failing;
     struct sr_rotation *rotation;
     struct sr_initial_members initial_members;
     struct sr_probes *probes;

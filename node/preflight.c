@@ -12,12 +12,14 @@
 #include "base/secret.h"
 #include "node/admin/renewal.h"
 #include "node/bootstrap.h"
+#include "node/cluster/join.h"
 #include "node/cluster/rejoin.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/joined.h"
 #include "node/datadir/lock.h"
 #include "node/net/address.h"
 #include "node/preflight.h"
+#include "node/storage.h"
 #include "storage/keys/archive_key.h"
 #include "storage/target/credentials.h"
 
@@ -80,7 +82,19 @@ static int check_writable(struct sr_err *first, const char *dir)
     snprintf(path, sizeof(path), "%s", dir);
     bool ok = access(dir, W_OK | X_OK) == 0 ||
               (errno == ENOENT && access(dirname(path), W_OK | X_OK) == 0);
-    return ok ? 0 : report(first, "data_dir", "this user cannot write or create it");
+    if (!ok) {
+        return report(first, "data_dir", "this user cannot write or create it");
+    }
+    static const char *const parts[] = {"lock", "log", "log/vote", "state", "state/data.mdb"};
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        struct sr_err err = {0};
+        snprintf(path, sizeof(path), "%s/%s", dir, parts[i]);
+        if (access(path, R_OK | W_OK) != 0 && errno != ENOENT) {
+            sr_err_errno(&err, SR_IO, errno, "this user cannot write %s", parts[i]);
+            return report(first, "data_dir", err.text);
+        }
+    }
+    return 0;
 }
 
 /* For a directory that is not initialized. SR_NOT_FOUND: a start can join or bootstrap. */
@@ -88,7 +102,11 @@ static int check_bootstrap(struct sr_config *config, struct sr_err *err)
 {
     struct sr_bootstrap_state state = {0};
     int status = sr_rejoin_take(config, err);
-    if (status != SR_OK || config->cluster.join != NULL || config->cluster.joined) {
+    if (status == SR_OK && config->cluster.join != NULL && !config->cluster.joined) {
+        /* A missing token file must not read as a new directory. */
+        return sr_join_check_token(config->cluster.join, err) == SR_OK ? SR_NOT_FOUND : SR_INVALID;
+    }
+    if (status != SR_OK || config->cluster.joined) {
         return status == SR_OK ? SR_NOT_FOUND : status;
     }
     status = sr_bootstrap_file_read(config->data_dir, &state, err);
@@ -115,7 +133,7 @@ static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir,
     return status == SR_NOT_FOUND ? check_bootstrap(config, err) : status;
 }
 
-static int check_data(struct sr_err *first, struct sr_config *config, bool with_master_key)
+static int check_data(struct sr_err *first, struct sr_config *config, enum sr_preflight_depth depth)
 {
     struct sr_err err = {0};
     struct sr_kek_source source = sr_config_kek(config);
@@ -123,7 +141,7 @@ static int check_data(struct sr_err *first, struct sr_config *config, bool with_
     struct sr_datadir dir = {.lock_fd = -1};
     int status = check_directory(config, &dir, &err);
     int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report(first, "data_dir", err.text);
-    if (!with_master_key) {
+    if (depth < SR_PREFLIGHT_MASTER_KEY) {
         return found;
     }
     if (sr_keks_get(&source, NULL, &keks, &err) != SR_OK) {
@@ -131,13 +149,16 @@ static int check_data(struct sr_err *first, struct sr_config *config, bool with_
     }
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
-    struct sr_keyring *keyring = NULL;
     if (status == SR_OK &&
-        sr_keyring_unlock(path, keks, dir.cluster_id, dir.member_id, &keyring, &err) != SR_OK) {
+        sr_keyring_unlock(path, keks, dir.cluster_id, dir.member_id, &dir.keyring, &err) != SR_OK) {
         found += report(first, sr_kek_setting(&source), err.text);
     }
-    sr_keyring_close(keyring);
     sr_keks_free(keks);
+    if (dir.keyring != NULL && depth == SR_PREFLIGHT_STORAGE && !sr_datadir_is_locked(dir.path) &&
+        sr_storage_check(config, &dir, &err) != SR_OK) {
+        found += report(first, "data_dir", err.text);
+    }
+    sr_datadir_close(&dir);
     return found;
 }
 
@@ -169,10 +190,10 @@ static int check_offsite(struct sr_err *first, const struct sr_config_offsite *o
     return found;
 }
 
-int sr_preflight(struct sr_config *config, bool with_master_key, struct sr_err *first)
+int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first)
 {
     int found = check_writable(first, config->data_dir);
-    found += check_data(first, config, with_master_key);
+    found += check_data(first, config, depth);
     found += check_tls(first, "client.tls", &config->client.tls, NULL);
     found += check_tls(first, "peer.tls", &config->peer.tls, config->name);
     if (config->admin.tls != NULL) {

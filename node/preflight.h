@@ -8,8 +8,15 @@
 
 #include "node/config/config.h"
 
+/* Each includes those before it. */
+enum sr_preflight_depth {
+    SR_PREFLIGHT_FILES,
+    SR_PREFLIGHT_MASTER_KEY, /* get it from its source, and unlock the keyring */
+    SR_PREFLIGHT_STORAGE,    /* open the state and the log read-only, unless the node runs */
+};
+
 /* Print all findings on standard error, and count them. Blocks. @config gets the ids of a join.
  * @first begins as zeros, and gets the first finding. */
-int sr_preflight(struct sr_config *config, bool with_master_key, struct sr_err *first);
+int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first);
 
 #endif

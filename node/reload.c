@@ -42,6 +42,11 @@ void sr_reload_open(const char *path, const struct sr_config *config)
     first = config;
 }
 
+const char *sr_reload_path(void)
+{
+    return config_path;
+}
+
 const struct sr_config *sr_reload_config(void)
 {
     return newest != NULL ? &newest->merged.config : first;
@@ -81,7 +86,9 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
         return sr_err_set(err, SR_INVALID, "data_dir: it cannot change while the node runs");
     }
     /* The master key need not be at hand while the node runs. */
-    if (sr_preflight(generation->file, sr_settings_have(&changes->taken, "kek_"), err) > 0) {
+    bool has_new_source = sr_settings_have(&changes->taken, "kek_");
+    if (sr_preflight(generation->file,
+                     has_new_source ? SR_PREFLIGHT_MASTER_KEY : SR_PREFLIGHT_FILES, err) > 0) {
         return SR_INVALID;
     }
     const struct sr_config *config = &generation->merged.config;

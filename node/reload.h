@@ -11,6 +11,7 @@
 
 /* The process runs with @config, from the file @path. Both are borrowed. */
 void sr_reload_open(const char *path, const struct sr_config *config);
+const char *sr_reload_path(void);
 /* The configuration in force. Main thread, while no node runs. */
 const struct sr_config *sr_reload_config(void);
 /* Free what reloads have made, after the last node has stopped. */

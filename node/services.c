@@ -98,6 +98,7 @@ static void describe_node(struct sr_node *node)
         .offsite = get_offsite,
         .arg = node,
         .stopping = &node->stopping,
+        .is_restart_check_failing = &node->is_restart_check_failing,
         .certificates = node->certificates,
         .cluster_id = node->dir.cluster_id,
         .member_id = node->dir.member_id,

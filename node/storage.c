@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/consensus/core/log_begin.h"
 #include "node/datadir/install.h"
 #include "node/datadir/scrub_file.h"
 #include "node/datadir/suspect.h"
@@ -53,15 +54,10 @@ static int clear_suspicion(const struct sr_config *config, const struct sr_datad
     return status;
 }
 
-int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
-                    struct sr_err *err)
+static struct sr_install_options options_of(const struct sr_config *config,
+                                            const struct sr_datadir *dir, bool suspect)
 {
-    bool suspect = sr_suspect_is_marked(config->data_dir);
     uint64_t check_bytes_max = suspect ? 0 : config->storage.start_check_bytes;
-    if (suspect) {
-        sr_log(SR_LOG_WARN, "node", "the start checks all data",
-               "reason=\"state/suspect is there: the node has met damage, or has crashed\"");
-    }
     struct sr_store_options store = {
         .dir = dir->state_path,
         .keyring = dir->keyring,
@@ -86,21 +82,56 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
         .segment_bytes = config->storage.log_segment_bytes,
         .check_bytes_max = check_bytes_max,
     };
-    struct sr_install_options installation = {.store = store, .log = log};
-    installation.store.check_bytes_max = 0; /* all of a new state, before the old one goes */
-    int status = sr_install(dir, &installation, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_store_open(&store, &ret->store, err);
+    return (struct sr_install_options){.store = store, .log = log};
+}
+
+static int open_both(const struct sr_config *config, const struct sr_install_options *options,
+                     struct sr_storage *ret, struct sr_err *err)
+{
+    int status = sr_store_open(&options->store, &ret->store, err);
     status = status == SR_OK ? check_feature_level(config, ret->store, err) : status;
     if (status != SR_OK) {
-        sr_err_prefix(err, "open state");
-        return status;
+        return sr_err_prefix(err, "open state");
     }
-    status = sr_raftlog_open(&log, &ret->log, &ret->log_state, err);
+    status = sr_raftlog_open(&options->log, &ret->log, &ret->log_state, err);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "open log");
+}
+
+int sr_storage_check(const struct sr_config *config, const struct sr_datadir *dir,
+                     struct sr_err *err)
+{
+    if (!dir->started || sr_incoming_is_complete(dir)) {
+        return SR_OK; /* the start creates or replaces the state first */
+    }
+    bool suspect = sr_suspect_is_marked(config->data_dir);
+    struct sr_install_options options = options_of(config, dir, suspect);
+    struct sr_storage storage = {0};
+    options.store.is_read_only = options.log.is_read_only = true;
+    int status = open_both(config, &options, &storage, err);
+    if (status == SR_OK) {
+        status = sr_log_check(storage.log, &storage.log_state,
+                              sr_store_durable_index(storage.store), err);
+    }
+    status = status == SR_OK && suspect ? sr_scrub_all(storage.store, err) : status;
+    sr_raftlog_close(storage.log);
+    sr_store_close(storage.store);
+    return status;
+}
+
+int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
+                    struct sr_err *err)
+{
+    bool suspect = sr_suspect_is_marked(config->data_dir);
+    if (suspect) {
+        sr_log(SR_LOG_WARN, "node", "the start checks all data",
+               "reason=\"state/suspect is there: the node has met damage, or has crashed\"");
+    }
+    struct sr_install_options options = options_of(config, dir, suspect);
+    struct sr_install_options installation = options;
+    installation.store.check_bytes_max = 0; /* all of a new state, before the old one goes */
+    int status = sr_install(dir, &installation, err);
+    status = status == SR_OK ? open_both(config, &options, ret, err) : status;
     if (status != SR_OK) {
-        sr_err_prefix(err, "open log");
         return status;
     }
     sr_log(SR_LOG_INFO, "node", "storage open",

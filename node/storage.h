@@ -22,5 +22,9 @@ struct sr_storage {
  * the errors of sr_install, sr_store_open and sr_raftlog_open. */
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err);
+/* Make the checks of a start on the state and the log of a stopped node, without changing them.
+ * @dir needs its keyring, but no lock. Errors as above. */
+int sr_storage_check(const struct sr_config *config, const struct sr_datadir *dir,
+                     struct sr_err *err);
 
 #endif

@@ -54,8 +54,9 @@ struct sr_admin_options {
     uint64_t member_id;
     const struct sr_snapshot_sender_metrics *snapshot_sender; /* these two may be NULL */
     const struct sr_snapshot_receiver_metrics *snapshot_receiver;
-    const struct sr_certificates *certificates; /* to warn before they end; NULL: no warnings */
-    const atomic_bool *stopping;                /* once true, readyz fails */
+    const struct sr_certificates *certificates;  /* to warn before they end; NULL: no warnings */
+    const atomic_bool *is_restart_check_failing; /* may be NULL */
+    const atomic_bool *stopping;                 /* once true, readyz fails */
 };
 
 /* Whether the node has consensus and a store. */

@@ -51,6 +51,10 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_single(page, "reload_needs_restart",
                          "Settings of the last reload that wait for a restart.", SR_FAMILY_GAUGE,
                          node->reloads == NULL ? 0 : node->reloads->need_restart);
+    sr_exposition_single(page, "restart_check_failed",
+                         "1 while a file that the next start needs is missing or invalid.",
+                         SR_FAMILY_GAUGE,
+                         node->is_restart_check_failing != NULL && *node->is_restart_check_failing);
     sr_exposition_single(page, "log_lines_dropped_total",
                          "Lines of this node's own log that nobody read in time.",
                          SR_FAMILY_COUNTER, (long long)sr_log_dropped());

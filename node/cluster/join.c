@@ -66,6 +66,14 @@ static int read_token(const char *path, struct sr_buf *ret_token, struct sr_err 
     return ret_token->size > 0 ? SR_OK : sr_err_set(err, SR_KEY, "token_file %s is empty", path);
 }
 
+int sr_join_check_token(const struct sr_config_join *join, struct sr_err *err)
+{
+    struct sr_buf token = {0};
+    int status = join->token_file == NULL ? SR_OK : read_token(join->token_file, &token, err);
+    sr_buf_wipe(&token);
+    return status;
+}
+
 /* ---- Asking ---- */
 
 static int exchange(struct sr_bulk *bulk, const struct sr_config *config,

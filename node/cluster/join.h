@@ -25,5 +25,7 @@
  * could be reached has refused, and @err has the reason of the last one. SR_KEY: others can read
  * the token file. SR_CORRUPT, SR_IO, SR_INVALID. */
 int sr_join(struct sr_config *config, struct sr_err *err);
+/* Check that the token file of @join, if it has one, can be used. SR_NOT_FOUND, SR_KEY, SR_IO. */
+int sr_join_check_token(const struct sr_config_join *join, struct sr_err *err);
 
 #endif

@@ -2,7 +2,7 @@
 strongroom_library(sr_datadir
     SOURCES alive.c bootstrap_file.c format.c
         create.c datadir.c lock.c seal_mark.c unrecorded.c from_survivor.c install.c joined.c place.c scrub_file.c
-        scrubber.c survivor.c suspect.c
+        scrubber.c survivor.c suspect.c verify.c
     LINK sr_consensus_core sr_archive sr_config)
 strongroom_library(sr_datadir_from_backup
     SOURCES from_backup.c

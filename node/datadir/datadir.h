@@ -60,6 +60,11 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
  * @ret_dir needs no close. SR_NOT_FOUND (without @err): the directory is new. */
 int sr_datadir_check(const struct sr_config *config, struct sr_datadir *ret_dir,
                      struct sr_err *err);
+/* Check that the format file, the keyring, DIR/joined, and the lock of the open @dir are unchanged.
+ * SR_CORRUPT; SR_REFUSED: only the lock is lost; SR_IO, SR_NO_SPACE: unknown. Any thread that may
+ * block; @err is not NULL. */
+int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *config,
+                      struct sr_err *err);
 /* To which cluster and member the directory @path belongs, even if that member was removed. Only
  * reads. SR_NOT_FOUND, SR_FORMAT, SR_CORRUPT, SR_IO. */
 int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *ret_member_id,

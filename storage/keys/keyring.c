@@ -21,6 +21,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/crc32.h"
 #include "base/file.h"
 #include "base/secret.h"
 #include "base/shred.h"
@@ -132,13 +133,14 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struc
     return status;
 }
 
-int sr_keyring_write(const struct sr_keyring *keyring, const char *path, const uint8_t *kek,
+int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *kek,
                      struct sr_err *err)
 {
     struct sr_buf file = {0};
     int former = open(path, O_WRONLY | O_CLOEXEC);
     int status = pack_file(keyring, kek, &file, err);
     if (status == SR_OK) {
+        keyring->file_crc = sr_crc32(file.data, file.size);
         status = sr_file_replace(path, file.data, file.size, err);
     }
     if (former >= 0) {
@@ -185,6 +187,15 @@ static int read_file(const char *path, uint8_t *file, size_t *ret_size, struct s
     }
     *ret_size = (size_t)size;
     return SR_OK;
+}
+
+int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err)
+{
+    uint8_t file[FILE_BYTES];
+    size_t size = 0;
+    int status = read_file(path, file, &size, err);
+    *ret = status == SR_OK ? sr_crc32(file, size) : 0;
+    return status;
 }
 
 /* Check the header, which is in the clear. The size of the list goes to @ret_list. */
@@ -265,6 +276,7 @@ int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t 
     }
     keyring->cluster_id = cluster_id;
     keyring->member_id = member_id;
+    keyring->file_crc = sr_crc32(file, size);
     uint64_t since_s = sr_get_u32(file + SINCE_AT);
     keyring->kek =
         sr_key_facts_of(kek, 0, since_s == 0 ? keyring->deks[0].created_ms : since_s * 1000);

@@ -41,6 +41,10 @@ int sr_keyring_unlock(const char *path, const struct sr_keks *keks, uint64_t clu
                       uint64_t member_id, struct sr_keyring **ret, struct sr_err *err);
 void sr_keyring_close(struct sr_keyring *keyring); /* wipes; NULL is fine */
 
+/* Check that the file @path still has the content of @keyring. Needs no master key. SR_CORRUPT,
+ * SR_IO, SR_NO_SPACE. Any thread that may block. */
+int sr_keyring_verify_file(const struct sr_keyring *keyring, const char *path, struct sr_err *err);
+
 /* The id of the DEK that seals new data. It can change at any time. Any thread. */
 uint32_t sr_keyring_active_id(const struct sr_keyring *keyring);
 

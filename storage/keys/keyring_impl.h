@@ -21,6 +21,8 @@ struct sr_keyring {
     uint64_t cluster_id;
     uint64_t member_id;
     _Atomic uint32_t active_id;
+    _Atomic uint32_t file_crc; /* CRC-32 of the file, as it was read or written last; 0: unknown */
+    _Atomic uint32_t changes;  /* odd while the file is being replaced */
     struct sr_key_facts kek;
     uint32_t count;
     struct dek deks[SR_DEKS_MAX];
@@ -28,9 +30,11 @@ struct sr_keyring {
 
 /* Add a new DEK and make it the active one. There is room, and nobody else uses @keyring. */
 void sr_keyring_draw(struct sr_keyring *keyring);
-/* Replace the file @path. SR_IO, SR_NO_SPACE. */
-int sr_keyring_write(const struct sr_keyring *keyring, const char *path, const uint8_t *kek,
+/* Replace the file @path, and set file_crc to that of the new content. SR_IO, SR_NO_SPACE. */
+int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *kek,
                      struct sr_err *err);
+/* Get the CRC-32 of the file @path. SR_NOT_FOUND, SR_IO, SR_NO_SPACE. */
+int sr_keyring_file_crc(const char *path, uint32_t *ret, struct sr_err *err);
 /* Facts with the check value of @key. */
 struct sr_key_facts sr_key_facts_of(const uint8_t key[SR_KEY_BYTES], uint32_t id,
                                     uint64_t since_ms);

@@ -124,7 +124,16 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct
     } else if (change == SR_KEYRING_REWRAP) {
         next->kek = sr_key_facts_of(keks->keys[0], 0, sr_clock_wall_ms());
     }
+    keyring->changes++;
     int status = sr_keyring_write(next, path, keks->keys[position], err);
+    uint32_t crc = 0;
+    /* After a failure the file has either content. If that cannot be determined, it is not checked.
+     */
+    if (status == SR_OK || sr_keyring_file_crc(path, &crc, NULL) != SR_OK ||
+        crc == next->file_crc) {
+        keyring->file_crc = status == SR_OK ? next->file_crc : crc;
+    }
+    keyring->changes++;
     if (status == SR_OK) {
         pthread_rwlock_wrlock(&lock);
         copy_keys(keyring, next, 0);
@@ -132,4 +141,19 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct
     }
     sr_keyring_close(next);
     return status;
+}
+
+int sr_keyring_verify_file(const struct sr_keyring *keyring, const char *path, struct sr_err *err)
+{
+    uint32_t changes = keyring->changes;
+    uint32_t expected = keyring->file_crc;
+    uint32_t crc = 0;
+    int status = sr_keyring_file_crc(path, &crc, err);
+    if (status == SR_NOT_FOUND) {
+        return sr_err_set(err, SR_CORRUPT, "%s was removed", path);
+    }
+    bool is_comparable = expected != 0 && changes % 2 == 0 && changes == keyring->changes;
+    return status == SR_OK && is_comparable && crc != expected
+               ? sr_err_set(err, SR_CORRUPT, "%s was modified", path)
+               : status;
 }

@@ -235,7 +235,10 @@ static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb
         status = mdb_env_set_maxreaders(lmdb->env, READERS_MAX);
     }
     if (status == 0) {
-        status = open_locked(options, lmdb);
+        status = options->is_read_only
+                     ? mdb_env_open(lmdb->env, options->dir,
+                                    MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD, 0600)
+                     : open_locked(options, lmdb);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "open database", err);

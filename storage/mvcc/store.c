@@ -5,10 +5,13 @@
  */
 #include "storage/mvcc/store.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/file.h"
 #include "storage/mvcc/store_internal.h"
 
 static size_t entries_of(const struct sr_memtable *memtable)
@@ -134,6 +137,16 @@ uint64_t sr_store_bytes_max(const struct sr_store *store)
 
     sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
     return info.me_mapsize;
+}
+
+int sr_store_verify_file(const struct sr_store *store, struct sr_err *err)
+{
+    char path[PATH_MAX + 16];
+    mdb_filehandle_t fd = -1;
+
+    sr_check(mdb_env_get_fd(store->lmdb.env, &fd) == MDB_SUCCESS);
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", store->dir);
+    return sr_file_verify_open(path, fd, err);
 }
 
 const struct sr_store_metrics *sr_store_metrics(const struct sr_store *store)

@@ -39,8 +39,9 @@ struct sr_store_options {
     const struct sr_keyring *keyring;
     uint64_t cluster_id;
     uint64_t member_id;
-    bool must_exist;                 /* refuse an empty database: data was lost */
-    size_t map_bytes;                /* LMDB's map; 0: 1 TiB, 16 GiB under AddressSanitizer */
+    bool must_exist;   /* refuse an empty database: data was lost */
+    bool is_read_only; /* the open changes nothing; only reads may follow. Needs must_exist */
+    size_t map_bytes;  /* LMDB's map; 0: 1 TiB, 16 GiB under AddressSanitizer */
     size_t memtable_entries_max;     /* 0: SR_MEMTABLE_ENTRIES_MAX */
     size_t memtable_bytes_max;       /* 0: SR_MEMTABLE_BYTES_MAX */
     size_t index_buffer_entries_max; /* 0: SR_INDEX_BUFFER_ENTRIES_MAX */
@@ -63,6 +64,9 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
 /* Close the store. All views must be closed before. Changes that were not flushed are in the Raft
  * log. NULL is fine. */
 void sr_store_close(struct sr_store *store);
+/* Check that the directory still holds the open database. Errors as for sr_file_verify_open. Any
+ * thread that may block. */
+int sr_store_verify_file(const struct sr_store *store, struct sr_err *err);
 
 /* ---- apply thread ---- */
 

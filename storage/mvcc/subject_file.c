@@ -193,8 +193,11 @@ static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint
 {
     bool is_new = file->bytes == 0;
     int fd = -1;
-    int status =
-        open_file(store, file->number, O_WRONLY | (is_new ? O_CREAT | O_TRUNC : 0), &fd, err);
+    int status = sr_store_verify_file(store, err); /* another volume may be mounted there now */
+    if (status == SR_OK) {
+        status =
+            open_file(store, file->number, O_WRONLY | (is_new ? O_CREAT | O_TRUNC : 0), &fd, err);
+    }
     if (status != SR_OK) {
         return status;
     }
@@ -282,13 +285,17 @@ int sr_subject_file_tidy(struct sr_store *store, struct sr_err *err)
     sr_gauge_set(&store->metrics.subjects, (int64_t)subjects);
     sr_gauge_set(&store->metrics.subjects_bytes, (int64_t)bytes);
     int status = SR_OK;
-    if (file->point.epoch == 0 || file->is_alone) {
+    if (file->point.epoch == 0 || file->is_alone || store->options.is_read_only) {
         return SR_OK;
     }
     /* A process that was killed may have left a commit that can be read, but is not on disk. */
     int code = mdb_env_sync(store->lmdb.env, 1);
     if (code != 0) {
         return sr_lmdb_failed(code, "sync", err);
+    }
+    status = sr_store_verify_file(store, err); /* never destroy the keys of another database */
+    if (status != SR_OK) {
+        return status;
     }
     DIR *dir = opendir(store->dir);
     if (dir == NULL) {

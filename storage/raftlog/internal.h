@@ -130,7 +130,8 @@ struct sr_raftlog_ref {
 
 struct sr_raftlog_segment {
     uint64_t number;
-    uint64_t size; /* of the file */
+    uint64_t size;  /* of the file */
+    uint64_t inode; /* of the file that this process wrote; otherwise 0 */
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
     struct sr_raftlog_ref *refs;
     size_t ref_count;
@@ -253,6 +254,7 @@ struct sr_raftlog {
 
     pthread_mutex_t release_mutex;
     pthread_mutex_t metadata_mutex;
+    atomic_bool has_metadata; /* the manifest must exist */
     struct sr_raftlog_reader reader;
 };
 
@@ -307,6 +309,8 @@ int sr_raftlog_vote_begin(struct sr_raftlog *log, struct sr_err *err);
 /* Write log->vote to the next slot and sync it. The caller holds the vote mutex. */
 int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err);
 
+/* Check that the file named "vote" is the open one, and has at least @sequence. */
+int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_err *err);
 /* Write both slots under the active data key. */
 int sr_raftlog_vote_reseal(struct sr_raftlog *log, struct sr_err *err);
 

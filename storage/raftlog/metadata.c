@@ -57,6 +57,7 @@ static int replace(struct sr_raftlog *log, const struct sr_buf *file, struct sr_
         sr_err_errno(err, SR_IO, -renamed, "rename " TEMPORARY);
         return sr_raftlog_fail(log, err);
     }
+    atomic_store(&log->has_metadata, true);
     return sr_raftlog_sync_file(log, log->dir_fd, "the log's directory", err);
 }
 

@@ -277,13 +277,13 @@ static struct sr_raftlog *new_log(const struct sr_raftlog_options *options)
     return log;
 }
 
-static int open_directory(struct sr_raftlog *log, struct sr_err *err)
+static int open_directory(struct sr_raftlog *log, bool is_read_only, struct sr_err *err)
 {
     log->dir_fd = open(log->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (log->dir_fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "open");
     }
-    if (flock(log->dir_fd, LOCK_EX | LOCK_NB) != 0) {
+    if (!is_read_only && flock(log->dir_fd, LOCK_EX | LOCK_NB) != 0) {
         return errno == EWOULDBLOCK ? sr_err_set(err, SR_REFUSED, "in use by another process")
                                     : sr_err_errno(err, SR_IO, errno, "lock");
     }
@@ -297,14 +297,14 @@ int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog 
     struct found found = {0};
     struct sr_raftlog *log = new_log(options);
 
-    int status = open_directory(log, err);
+    int status = open_directory(log, options->is_read_only, err);
     if (status == SR_OK) {
         status = sr_raftlog_list(log, &listing, err);
     }
     if (status == SR_OK) {
         status = check_all(log, &listing, &found, err);
     }
-    if (status == SR_OK) {
+    if (status == SR_OK && !options->is_read_only) {
         status = begin_log(log, &listing, &found, err);
     }
     sr_free(listing.numbers);
@@ -313,6 +313,7 @@ int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog 
         sr_raftlog_close(log);
         return status;
     }
+    atomic_store(&log->has_metadata, listing.metadata);
     log->pending.base = log->index.last_index;
     atomic_store(&log->durable_term, log->vote.term);
     *ret_state = (struct sr_raftlog_state){

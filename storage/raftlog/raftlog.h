@@ -65,6 +65,8 @@ struct sr_raftlog_options {
     /* The open reads about so much of the newest segments, the oldest one, and the headers of those
      * between. They are checked when an entry is wanted from them. 0: it reads everything. */
     uint64_t check_bytes_max;
+    /* The open makes its checks, but changes nothing and takes no lock. Only reads may follow. */
+    bool is_read_only;
 };
 
 /* What the log found when it was opened. */
@@ -124,6 +126,11 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
  * thread. */
 int sr_raftlog_scrub(struct sr_raftlog *log, uint64_t below, uint64_t *ret_number,
                      uint64_t *ret_bytes, struct sr_err *err);
+
+/* Check that the directory still holds the open log: the current vote, the manifest, and all
+ * segments at their full size. Reads no frames. SR_CORRUPT: the log could not be opened again, or
+ * would lack writes. SR_IO, SR_NO_SPACE: unknown. Any thread that may block; @err is not NULL. */
+int sr_raftlog_verify(struct sr_raftlog *log, struct sr_err *err);
 
 /* Replace the snapshot metadata in the file `manifest`, atomically, and sync it. @data is libraft's
  * configuration and buffer as node/consensus packs them. It is stored encrypted. Any thread. */

@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -152,8 +153,10 @@ int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t s
         .number = number, .size = size, .end = SR_RAFTLOG_SECTOR, .fd = fd, .sealer = sealer};
     writer->dek_id = sr_raftlog_epoch_key(header.preamble);
     memcpy(writer->tag, header.tag, sizeof(writer->tag));
+    struct stat info;
+    uint64_t inode = fstat(fd, &info) == 0 ? info.st_ino : 0;
     sr_raftlog_lock(&log->index_mutex);
-    sr_raftlog_index_add_segment(&log->index, number, size, header.preamble);
+    sr_raftlog_index_add_segment(&log->index, number, size, header.preamble)->inode = inode;
     sr_raftlog_unlock(&log->index_mutex);
     return SR_OK;
 }

@@ -7,6 +7,8 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -55,7 +57,8 @@ static int open_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_raft
 
 /* Read both slots. The later one counts. The other must hold the state just before it, in its own
  * place. */
-static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_err *err)
+static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_raftlog_vote *ret,
+                       struct sr_err *err)
 {
     struct sr_raftlog_vote slots[2];
     for (size_t i = 0; i < 2; i++) {
@@ -73,7 +76,7 @@ static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_er
     if (later->sequence != 0 && earlier->sequence != later->sequence - 1) {
         return sr_err_set(err, SR_CORRUPT, "its slots do not follow each other");
     }
-    log->vote = *later;
+    *ret = *later;
     return SR_OK;
 }
 
@@ -110,11 +113,34 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
         return sr_err_set(err, SR_CORRUPT, "vote file: %lld bytes instead of %zu", (long long)size,
                           FILE_BYTES);
     }
-    status = choose_slot(log, file, err);
+    status = choose_slot(log, file, &log->vote, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "vote file");
     }
     return status;
+}
+
+int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_err *err)
+{
+    char path[PATH_MAX + 8];
+    uint8_t file[FILE_BYTES + 1];
+    struct sr_raftlog_vote stored = {0};
+    (void)snprintf(path, sizeof(path), "%s/" NAME, log->dir);
+    int status = sr_file_verify_open(path, log->vote_fd, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    int64_t size = sr_file_pread(log->vote_fd, file, sizeof(file), 0);
+    if (size < 0) {
+        return sr_err_errno(err, SR_IO, (int)-size, "read " NAME);
+    }
+    status = (size_t)size == FILE_BYTES ? choose_slot(log, file, &stored, err)
+                                        : sr_err_set(err, SR_CORRUPT, "%lld bytes instead of %zu",
+                                                     (long long)size, FILE_BYTES);
+    if (status == SR_OK && stored.sequence < sequence) {
+        status = sr_err_set(err, SR_CORRUPT, "it was overwritten with an older copy");
+    }
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "vote file");
 }
 
 int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err)

@@ -116,7 +116,7 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
         sr_decryptor_init(&store->decryptor, &store->lmdb);
         status = load(store, err);
     }
-    if (status == SR_OK) {
+    if (status == SR_OK && !options->is_read_only) {
         status = limit_index_buffer(store, err);
     }
     if (status == SR_OK) {

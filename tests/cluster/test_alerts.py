@@ -56,6 +56,7 @@ CASES = {
     "SnapshotsUnproven": (32, "offsite_unproven_snapshots", "11", "10", {}),
     "DrillSlow": (2, "offsite_drill_duration_seconds", "3601", "600", {}),
     "BootstrapPending": (6, "bootstrap_pending", "1", "1 0", {}),
+    "RestartCheckFailed": (11, "restart_check_failed", "1", "1 0", {}),
     "LogUnread": (3, "log_lines_dropped_total", "0 1", "1", {}),
     "LogContradicted": (3, "log_contradictions_total", "0 1", "1", {}),
     "DiskDoesNotAnswer": (1, "log_disk_waits_seconds", "11", "2", {}),

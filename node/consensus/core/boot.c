@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "node/consensus/core/internal.h"
+#include "node/consensus/core/log_begin.h"
 
 static void configuration_of(const struct sr_core_options *options,
                              struct raft_configuration *ret_conf)
@@ -49,30 +50,6 @@ static int bootstrap(struct sr_core *core, const struct sr_core_options *options
         *state = (struct sr_raftlog_state){.term = 1, .first_index = 1, .last_index = 1};
     }
     return status;
-}
-
-static int check_state(const struct sr_core *core, const struct sr_raftlog_state *state,
-                       uint64_t metadata_index, struct sr_err *err)
-{
-    uint64_t durable = core->env.durable_index(core->env.arg);
-    if (state->last_index < durable) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "the log ends at %" PRIu64 ", but the state has entries up to %" PRIu64
-                          ": acknowledged writes are missing",
-                          state->last_index, durable);
-    }
-    if (metadata_index > durable) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "the state ends at %" PRIu64 ", but the log was released up to %" PRIu64,
-                          durable, metadata_index);
-    }
-    if (state->last_index < metadata_index || state->first_index > metadata_index + 1) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "the log has entries %" PRIu64 " to %" PRIu64
-                          ", which do not follow its manifest at %" PRIu64,
-                          state->first_index, state->last_index, metadata_index);
-    }
-    return SR_OK;
 }
 
 static int check_entry(const struct sr_raftlog_entry *entry, uint64_t term_before,
@@ -245,7 +222,8 @@ int sr_core_boot_load(struct sr_core *core, const struct sr_core_options *option
         status = bootstrap(core, options, &state, err);
     }
     if (status == SR_OK) {
-        status = check_state(core, &state, metadata_index, err);
+        status = sr_log_check_bounds(&state, metadata_index, core->env.durable_index(core->env.arg),
+                                     err);
     }
     if (status == SR_OK) {
         status = find_start(core, &state, metadata_index, &core->boot.start_index, err);

@@ -10,7 +10,7 @@
 #include "node/consensus/core/internal.h"
 
 /* The index of the snapshot metadata; 0: there is none. */
-static int metadata_index(struct sr_raftlog *log, uint64_t *ret_index, struct sr_err *err)
+static int read_metadata_index(struct sr_raftlog *log, uint64_t *ret_index, struct sr_err *err)
 {
     struct sr_core_metadata metadata = {0};
     struct sr_buf packed = {0};
@@ -26,11 +26,42 @@ static int metadata_index(struct sr_raftlog *log, uint64_t *ret_index, struct sr
     return status;
 }
 
+int sr_log_check_bounds(const struct sr_raftlog_state *state, uint64_t metadata_index,
+                        uint64_t durable, struct sr_err *err)
+{
+    if (state->last_index < durable) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the log ends at %" PRIu64 ", but the state has entries up to %" PRIu64
+                          ": acknowledged writes are missing",
+                          state->last_index, durable);
+    }
+    if (metadata_index > durable) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the state ends at %" PRIu64 ", but the log was released up to %" PRIu64,
+                          durable, metadata_index);
+    }
+    if (state->last_index < metadata_index || state->first_index > metadata_index + 1) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "the log has entries %" PRIu64 " to %" PRIu64
+                          ", which do not follow its manifest at %" PRIu64,
+                          state->first_index, state->last_index, metadata_index);
+    }
+    return SR_OK;
+}
+
+int sr_log_check(struct sr_raftlog *log, const struct sr_raftlog_state *state, uint64_t durable,
+                 struct sr_err *err)
+{
+    uint64_t index = 0;
+    int status = read_metadata_index(log, &index, err);
+    return status == SR_OK ? sr_log_check_bounds(state, index, durable, err) : status;
+}
+
 int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                      const struct sr_store_point *point, bool *ret, struct sr_err *err)
 {
     uint64_t index = 0;
-    int status = metadata_index(log, &index, err);
+    int status = read_metadata_index(log, &index, err);
     *ret = state->first_index > point->index + 1 || index >= point->index;
     return status;
 }
@@ -98,7 +129,7 @@ int sr_log_begin_after(struct sr_raftlog *log, const struct sr_raftlog_state *st
         status = sr_raftlog_reset(log, point->index, err);
     }
     if (status == SR_OK) {
-        status = metadata_index(log, &index, err);
+        status = read_metadata_index(log, &index, err);
     }
     if (status == SR_OK && index < point->index) {
         status = put_metadata(log, point, err);

@@ -10,6 +10,13 @@
 #include "storage/mvcc/store.h"
 #include "storage/raftlog/raftlog.h"
 
+/* Check that a log, as found at open, fits its snapshot metadata and a store whose durable index is
+ * @durable. SR_CORRUPT. The second function reads the metadata from @log, with its errors. */
+int sr_log_check_bounds(const struct sr_raftlog_state *state, uint64_t metadata_index,
+                        uint64_t durable, struct sr_err *err);
+int sr_log_check(struct sr_raftlog *log, const struct sr_raftlog_state *state, uint64_t durable,
+                 struct sr_err *err);
+
 /* Whether @log, as found at open, is ahead of @point: it was released beyond it, or has snapshot
  * metadata at or after it. Then a state at @point is of no use to it. SR_CORRUPT, SR_IO. */
 int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *state,

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks the files of an open data directory that only a start reads.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "node/datadir/format.h"
+#include "node/datadir/joined.h"
+
+#define PATH_BYTES (PATH_MAX + 16)
+
+static int verify_format(const struct sr_datadir *dir, struct sr_err *err)
+{
+    struct sr_datadir stored = {.lock_fd = -1};
+    memcpy(stored.path, dir->path, sizeof(stored.path));
+    int status = sr_format_read(&stored, err);
+    if (status == SR_NOT_FOUND || status == SR_FORMAT ||
+        (status == SR_OK && (stored.incarnation != dir->incarnation || !stored.started))) {
+        return sr_err_set(err, SR_CORRUPT, "%s/format was removed or modified", dir->path);
+    }
+    return status;
+}
+
+static int verify_joined(const struct sr_datadir *dir, struct sr_err *err)
+{
+    Strongroom__JoinReply *joined = NULL;
+    int status = sr_joined_read(dir->path, &joined, err);
+    if (status == SR_NOT_FOUND || (status == SR_OK && joined->member_id != dir->member_id)) {
+        status = sr_err_set(err, SR_CORRUPT, "%s/joined was removed or replaced", dir->path);
+    }
+    strongroom__join_reply__free_unpacked(joined, NULL);
+    return status;
+}
+
+int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *config,
+                      struct sr_err *err)
+{
+    char path[PATH_BYTES];
+    int status = verify_format(dir, err);
+    status = status == SR_OK && config->cluster.joined ? verify_joined(dir, err) : status;
+    (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
+    status = status == SR_OK ? sr_keyring_verify_file(dir->keyring, path, err) : status;
+    if (status != SR_OK) {
+        return status;
+    }
+    (void)snprintf(path, sizeof(path), "%s/lock", dir->path);
+    status = sr_file_verify_open(path, dir->lock_fd, err);
+    if (status == SR_CORRUPT) {
+        status = err->status = SR_REFUSED;
+    }
+    return status;
+}

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * One thread checks the data directory each second. Another runs the checks of --check on the
+ * configuration file each minute: it reads other file systems, which must not delay the first.
+ */
+#include "node/restart_check.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/thread.h"
+#include "node/preflight.h"
+
+#define DATA_INTERVAL_MS   UINT64_C(1000)
+#define CONFIG_INTERVAL_MS UINT64_C(60000)
+
+enum { DATA, CONFIG, TASK_COUNT };
+
+struct task {
+    struct sr_restart_check *check;
+    const char *name;
+    uint64_t interval_ms;
+    /* False: the task ends. @finding has SR_OK if all is well. */
+    bool (*run)(struct sr_restart_check *check, struct sr_err *finding);
+    pthread_t thread;
+    bool has_finding; /* under the mutex */
+};
+
+struct sr_restart_check {
+    struct sr_restart_check_options options;
+    struct task tasks[TASK_COUNT];
+    bool had_lost_lock; /* at the previous check of the data */
+    pthread_mutex_t mutex;
+    pthread_cond_t wake;
+    bool is_stopping; /* under the mutex */
+};
+
+static bool check_data(struct sr_restart_check *check, struct sr_err *finding)
+{
+    const struct sr_restart_check_options *options = &check->options;
+    struct sr_err err = {0};
+    int status = sr_raftlog_verify(options->log, &err);
+    status = status == SR_OK ? sr_store_verify_file(options->store, &err) : status;
+    status = status == SR_OK ? sr_datadir_verify(options->dir, options->config, &err) : status;
+    /* A lost lock may be the first sign that the directory is being deleted. */
+    bool has_lost_lock = status == SR_REFUSED;
+    if (status == SR_CORRUPT || (has_lost_lock && check->had_lost_lock)) {
+        sr_err_prefix(&err, "data_dir changed while the node was running");
+        options->on_failure(options->arg, &err);
+        return false;
+    }
+    check->had_lost_lock = has_lost_lock;
+    if (status != SR_OK && status != SR_NO_SPACE && status != SR_LIMIT) { /* not a shortage */
+        *finding = err;
+    }
+    return true;
+}
+
+/* A command or a pipe may be costly, audited, or good for one use, so it is not asked for a key. */
+static bool has_key_file(const struct sr_config *config)
+{
+    struct stat info;
+    return config->kek_file != NULL &&
+           (stat(config->kek_file, &info) != 0 || S_ISREG(info.st_mode));
+}
+
+static bool check_config(struct sr_restart_check *check, struct sr_err *finding)
+{
+    struct sr_config *config = NULL;
+    if (sr_config_load(check->options.config_path, &config, finding) == SR_OK) {
+        (void)sr_preflight(
+            config, has_key_file(config) ? SR_PREFLIGHT_MASTER_KEY : SR_PREFLIGHT_FILES, finding);
+    }
+    sr_config_free(config);
+    return true;
+}
+
+static void report(struct task *task, const struct sr_err *finding)
+{
+    struct sr_restart_check *check = task->check;
+    bool has_finding = finding->status != SR_OK;
+    pthread_mutex_lock(&check->mutex);
+    bool is_change = has_finding != task->has_finding;
+    task->has_finding = has_finding;
+    *check->options.is_failing = check->tasks[DATA].has_finding || check->tasks[CONFIG].has_finding;
+    pthread_mutex_unlock(&check->mutex);
+    if (is_change && has_finding) {
+        sr_log(SR_LOG_WARN, "node", "the next restart may fail",
+               "reason=\"%s\" advice=\"correct this before the node stops, and confirm with "
+               "strongroomd --check\"",
+               finding->text);
+    } else if (is_change) {
+        sr_log(SR_LOG_INFO, "node", "a restart check passes again", "check=%s", task->name);
+    }
+}
+
+/* False: the check is stopping. */
+static bool pause_for(struct sr_restart_check *check, uint64_t ms)
+{
+    uint64_t until_ns = sr_clock_monotonic_ns() + ms * 1000000;
+    pthread_mutex_lock(&check->mutex);
+    while (!check->is_stopping && sr_clock_wait(&check->wake, &check->mutex, until_ns)) {
+    }
+    bool continues = !check->is_stopping;
+    pthread_mutex_unlock(&check->mutex);
+    return continues;
+}
+
+static void *run_task(void *arg)
+{
+    struct task *task = arg;
+    (void)pthread_setname_np(pthread_self(), task->name);
+    while (pause_for(task->check, task->interval_ms)) {
+        struct sr_err finding = {0};
+        if (!task->run(task->check, &finding)) {
+            break;
+        }
+        report(task, &finding);
+    }
+    return NULL;
+}
+
+struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_options *options)
+{
+    struct sr_restart_check *check = sr_zalloc(sizeof(*check));
+    uint64_t scrub_ms = options->config->storage.scrub_interval_ms;
+    pthread_condattr_t monotonic;
+    check->options = *options;
+    check->tasks[DATA] =
+        (struct task){.name = "sr-check-data", .interval_ms = DATA_INTERVAL_MS, .run = check_data};
+    check->tasks[CONFIG] =
+        (struct task){.name = "sr-check-config",
+                      .interval_ms = scrub_ms < CONFIG_INTERVAL_MS ? scrub_ms : CONFIG_INTERVAL_MS,
+                      .run = check_config};
+    sr_check(pthread_mutex_init(&check->mutex, NULL) == 0);
+    sr_check(pthread_condattr_init(&monotonic) == 0);
+    sr_check(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
+    sr_check(pthread_cond_init(&check->wake, &monotonic) == 0);
+    pthread_condattr_destroy(&monotonic);
+    for (size_t i = 0; i < TASK_COUNT; i++) {
+        check->tasks[i].check = check;
+        sr_check(sr_thread_start(&check->tasks[i].thread, run_task, &check->tasks[i]) == 0);
+    }
+    return check;
+}
+
+void sr_restart_check_stop(struct sr_restart_check *check)
+{
+    if (check == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&check->mutex);
+    check->is_stopping = true;
+    pthread_cond_broadcast(&check->wake);
+    pthread_mutex_unlock(&check->mutex);
+    for (size_t i = 0; i < TASK_COUNT; i++) {
+        sr_check(pthread_join(check->tasks[i].thread, NULL) == 0);
+    }
+    pthread_cond_destroy(&check->wake);
+    pthread_mutex_destroy(&check->mutex);
+    sr_free(check);
+}

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks that an open log could be opened again. The log writes through descriptors that outlive
+ * the names of its files, so it would not notice otherwise.
+ *
+ * The first attempt reads without a lock, so that a slow disk delays no writer. It can meet a write
+ * in progress, so a failure counts only if it repeats under the writer's lock.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "storage/raftlog/internal.h"
+
+static int verify_vote(struct sr_raftlog *log, struct sr_err *err)
+{
+    sr_raftlog_lock(&log->vote_mutex);
+    uint64_t sequence = log->vote.sequence;
+    sr_raftlog_unlock(&log->vote_mutex);
+    if (sr_raftlog_vote_verify(log, sequence, err) == SR_OK) {
+        return SR_OK;
+    }
+    sr_raftlog_lock(&log->vote_mutex);
+    int status = sr_raftlog_usable(log, err);
+    status = status == SR_OK ? sr_raftlog_vote_verify(log, log->vote.sequence, err) : status;
+    sr_raftlog_unlock(&log->vote_mutex);
+    return status;
+}
+
+static int verify_manifest(struct sr_raftlog *log, struct sr_err *err)
+{
+    struct sr_buf data = {0};
+    int status = atomic_load(&log->has_metadata) ? sr_raftlog_get_metadata(log, &data, err) : SR_OK;
+    if (status != SR_OK) {
+        sr_raftlog_lock(&log->metadata_mutex);
+        status = sr_raftlog_get_metadata(log, &data, err);
+        sr_raftlog_unlock(&log->metadata_mutex);
+    }
+    sr_buf_close(&data);
+    return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "manifest was removed") : status;
+}
+
+/* Copies the oldest segment with a number of at least @number. False: there is none. */
+static bool find_segment(struct sr_raftlog *log, uint64_t number, struct sr_raftlog_segment *ret)
+{
+    sr_raftlog_lock(&log->index_mutex);
+    uint64_t oldest = log->index.segments[0].number;
+    uint64_t position = number > oldest ? number - oldest : 0;
+    bool is_found = position < log->index.count;
+    if (is_found) {
+        *ret = log->index.segments[position];
+    }
+    sr_raftlog_unlock(&log->index_mutex);
+    return is_found;
+}
+
+static int verify_segment(const struct sr_raftlog *log, const struct sr_raftlog_segment *segment,
+                          struct sr_err *err)
+{
+    char name[SR_RAFTLOG_NAME_BYTES];
+    struct stat info;
+    sr_raftlog_segment_name(segment->number, name);
+    if (fstatat(log->dir_fd, name, &info, 0) != 0) {
+        return sr_err_errno(err, errno == ENOENT ? SR_CORRUPT : SR_IO, errno, "%s", name);
+    }
+    if ((uint64_t)info.st_size < segment->size) {
+        return sr_err_set(err, SR_CORRUPT, "%s was truncated", name);
+    }
+    return segment->inode == 0 || segment->inode == info.st_ino
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "%s was replaced", name);
+}
+
+static int verify_segments(struct sr_raftlog *log, struct sr_err *err)
+{
+    struct sr_raftlog_segment segment = {0};
+    while (find_segment(log, segment.number + 1, &segment)) {
+        struct sr_raftlog_segment again;
+        int status = verify_segment(log, &segment, err);
+        /* A released segment leaves the index before it leaves the disk. */
+        if (status != SR_OK && find_segment(log, segment.number, &again) &&
+            again.number == segment.number) {
+            return status;
+        }
+    }
+    return SR_OK;
+}
+
+int sr_raftlog_verify(struct sr_raftlog *log, struct sr_err *err)
+{
+    int status = sr_file_verify_open(log->dir, log->dir_fd, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = verify_vote(log, err);
+    status = status == SR_OK ? verify_manifest(log, err) : status;
+    status = status == SR_OK ? verify_segments(log, err) : status;
+    if (status == SR_KEY || status == SR_FORMAT) { /* this process has read or written them */
+        status = err->status = SR_CORRUPT;
+    }
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "raft log %s", log->dir);
+}
