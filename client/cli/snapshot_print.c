@@ -224,8 +224,8 @@ static void print_target(const Offsite *offsite, const Strongroom__V1__OffsiteTa
     }
     if (target->displaced) {
         printf("  lies under %016" PRIx64
-               ": another cluster of this name has shipped there before, "
-               "and its snapshots are untouched\n",
+               ": backups signed by another key are stored under this cluster's ID, "
+               "and are left untouched\n",
                target->place);
     }
     print_drill(offsite, target->name);

@@ -214,6 +214,10 @@ class Node:
     def is_running(self):
         return self.process is not None and self.process.poll() is None
 
+    def stored_cluster_id(self):
+        """The cluster ID in its data directory, in hexadecimal."""
+        return re.search(r"^cluster=(\w+)", (self.data_dir / "format").read_text(), re.M)[1]
+
     def log(self):
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 

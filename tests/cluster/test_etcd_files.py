@@ -75,6 +75,10 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
         etcd.etcdctl("--user", "root:of all", "snapshot", "save", tmp_path / "snapshot")
     [made] = told(one_node, "import", "--from", tmp_path / "snapshot", "--config", node.config_path)
     assert (made["type"], made["versions"]) == ("made", 1)
+    first_id = node.stored_cluster_id()
+    node.data_dir.rename(node.dir / "first")
+    told(one_node, "import", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    assert node.stored_cluster_id() != first_id
     node.start()
     wait_for(lambda: one_node.etcdctl("--user", "ann:password", "get", "a/1",
                                       check=False).stdout == "a/1\nnote\n", "what ann may read")

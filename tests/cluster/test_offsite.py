@@ -283,7 +283,8 @@ def pictures(there):
 
 
 def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
-    """All nodes are lost, and provisioning makes them again from the same configuration."""
+    """All nodes are lost, and provisioning makes them again from the same configuration. The new
+    cluster has another ID. Backups signed by another key are also planted under that ID."""
     there = shipping(every_ms=DAY_MS, retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0,
                                                  "changes_days": 0})
     cluster = there.cluster
@@ -293,10 +294,12 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     cluster.strongroom("snapshot", "now")
     for node in cluster.nodes:
         node.kill()
-    before = pictures(there)
-    assert before
+    lost, = {path.relative_to(there.target).parts[0] for path in pictures(there)}
     for node in cluster.nodes:
         shutil.rmtree(node.data_dir)
+    cluster.bootstrap()
+    shutil.copytree(there.target / lost, there.target / cluster.nodes[0].stored_cluster_id())
+    before = pictures(there)
     cluster.start()
     there.wait_snapshots(1)
     for _ in range(3):
@@ -307,8 +310,7 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     assert status["displaced"]
     wait_metric(there, 'displaced{target="far",kind="snapshot"} 1')
     assert any("this one ships beside it" in node.log() for node in cluster.nodes)
-    assert "another cluster of this name" in cluster.strongroom("snapshot", "status").stdout
-    lost, = {path.relative_to(there.target).parts[0] for path in before}
+    assert "backups signed by another key" in cluster.strongroom("snapshot", "status").stdout
     for place in lost, status["place"]:
         subprocess.run([STRONGROOM, "verify", "--from", f"file://{there.target}", "--cluster", place],
                        check=True, capture_output=True)

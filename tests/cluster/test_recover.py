@@ -71,9 +71,11 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
     first, second, _ = cluster.nodes
     left = [Left(first), Left(second)]
     before = [fingerprint(one.data_dir) for one in left]
+    cluster_ids = {first.stored_cluster_id()}
     move(first, "for-a-program")
     made = findings(recover(cluster, first, left, "--i-know-they-are-gone", "-o", "json"))["made"]
     assert made["revision"] == cluster.before[0]
+    cluster_ids.add(first.stored_cluster_id())
     move(first, "recovered")
 
     result = recover(cluster, first, left, "--report")
@@ -95,6 +97,7 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
     result = recover(cluster, first, left, "--i-know-they-are-gone")
     assert result.returncode == 0, result.stderr
     assert f"made {first.data_dir}" in result.stdout
+    assert len(cluster_ids | {first.stored_cluster_id()}) == 3
     assert [fingerprint(one.data_dir) for one in left] == before  # only read
     assert not first.data_dir.with_name("recovered.recovering").exists()
     result = recover(cluster, first, left, "--i-know-they-are-gone")

@@ -16,6 +16,7 @@ import pytest
 from cluster import PATIENCE_S, STRONGROOM, Cluster, wait_for
 from command import findings
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+from test_bootstrap import wait_blocked
 from test_failures import everything, wait_equal
 
 BUMP = 1000000000
@@ -180,6 +181,24 @@ def test_a_cluster_comes_back_from_what_it_shipped(shipped):
     cluster.put("without-the-first", "1", nodes=joined)
     records = [one for one in everything(joined[0])[1] if one[0].startswith(b"k/")]
     assert records == before[1]
+
+
+def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicate(shipped):
+    first, *others = shipped.nodes
+    write(shipped.cluster, 0, 2)
+    shipped.wait_shipped()
+    cluster_ids = {first.stored_cluster_id()}
+    shipped.end()
+    for _ in range(2):
+        shutil.rmtree(first.data_dir, ignore_errors=True)
+        result = shipped.restore()
+        assert result.returncode == 0, result.stderr
+        cluster_ids.add(first.stored_cluster_id())
+    assert len(cluster_ids) == 3
+    for node in shipped.nodes:
+        node.start()
+    for node in others:
+        wait_blocked(node, int(first.stored_cluster_id(), 16))
 
 
 def test_a_restore_stops_where_it_is_told_to(shipped):
