@@ -49,8 +49,8 @@ Etcdserverpb__RangeRequest service_queue_range(const struct sr_buf *prefix, stru
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     sr_buf_clear(end);
-    sr_buf_append(end, prefix->data, prefix->size);
-    end->data[end->size - 1] = '/' + 1;
+    sr_buf_append(end, prefix->data, prefix->size - 1);
+    sr_buf_append_u8(end, '/' + 1);
     request.key = service_data(prefix);
     request.range_end = service_data(end);
     request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
