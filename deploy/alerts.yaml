@@ -186,6 +186,28 @@ groups:
           summary: Members disagree about a committed entry.
           description: "A member had a committed entry otherwise than {{ $labels.member }} of {{ $labels.cluster }}: its log says which."
           runbook_url: "docs/operations/alerts.md#strongroomlogcontradicted"
+      # These three counters can rise before the first scrape after a start.
+      - alert: StrongroomRollbackDetected
+        expr: (strongroom_set_backs_total > 0 and (increase(strongroom_set_backs_total[1h]) > 0 or on (job, instance) time() - strongroom_process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        labels: {severity: critical}
+        annotations:
+          summary: A data directory was rolled back.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} started with less than it had acknowledged."
+          runbook_url: "docs/operations/alerts.md#strongroomrollbackdetected"
+      - alert: StrongroomRollbackCheckTimedOut
+        expr: (strongroom_rollback_check_timeouts_total > 0 and (increase(strongroom_rollback_check_timeouts_total[1h]) > 0 or on (job, instance) time() - strongroom_process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        labels: {severity: warning}
+        annotations:
+          summary: A member started without hearing from all voters.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} skipped an unreachable voter. If its disk was rolled back, acknowledged writes can be lost."
+          runbook_url: "docs/operations/alerts.md#strongroomrollbackchecktimedout"
+      - alert: StrongroomRollbackCheckConflict
+        expr: (strongroom_rollback_check_conflicts_total > 0 and (increase(strongroom_rollback_check_conflicts_total[1h]) > 0 or on (job, instance) time() - strongroom_process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        labels: {severity: warning}
+        annotations:
+          summary: A skipped voter returned with entries that the cluster discards.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} had skipped that voter. If its disk was rolled back, acknowledged writes are lost."
+          runbook_url: "docs/operations/alerts.md#strongroomrollbackcheckconflict"
       - alert: StrongroomDiskDoesNotAnswer
         expr: strongroom_log_disk_waits_seconds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 10
         labels: {severity: critical}

@@ -136,6 +136,11 @@ peer:
   # 150 to 60000. 1000 tolerates regions that are far apart and disks that stall; 300 suits zones
   # of one region. The same on all nodes.
   election_timeout_ms: 1000
+  # A node that starts must hear from every other voter before it follows a leader or votes, because its
+  # disk may have been rolled back. After this time it continues without the missing voters and raises an
+  # alert. 0: never; one unreachable voter then blocks every node that restarts. At most 86400000.
+  # See docs/operations/rollback.md.
+  rollback_timeout_ms: 10000
   # How often timeouts are looked at, 5 to 1000, at most a third of election_timeout_ms.
   tick_ms: 50
   # While eight or more writes are under way, a write may wait this long for others, so that they share

@@ -131,6 +131,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .peer_listen = config->peer.listen,
         .peer_tls = &tls,
         .election_timeout_ms = config->peer.election_timeout_ms,
+        .rollback_timeout_ms = config->peer.rollback_timeout_ms,
         .commit_delay_ms = config->peer.commit_delay_ms,
         .tick_ms = config->peer.tick_ms,
         .log = node->log,

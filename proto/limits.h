@@ -145,9 +145,8 @@
 /* How long a call waits for consensus, without reading. etcd: 5 s and two election timeouts. */
 #define SR_REQUEST_TIMEOUT_MS 5000
 
-/* A member that starts asks the other voters what they remember of it. After this time it votes
- * without their answers (decision 0025). */
-#define SR_RECALL_PATIENCE_MS 10000
+/* The default of peer.rollback_timeout_ms (decision 0025). */
+#define SR_ROLLBACK_TIMEOUT_MS 10000
 
 /* ---- Peers ---- */
 

@@ -85,6 +85,7 @@ struct sr_config {
         char *listen;
         struct sr_config_tls tls;
         unsigned election_timeout_ms; /* default 1000 */
+        unsigned rollback_timeout_ms; /* default 10000; 0: never */
         unsigned commit_delay_ms;     /* default 1 */
         unsigned tick_ms;             /* default 50 */
         struct sr_config_place {

@@ -52,6 +52,7 @@ static const struct number numbers[] = {
     NUMBER(client.drain_timeout_ms, 0, 600000, 10000),
     NUMBER(client.watch_progress_ms, 100, 86400000, 600000),
     NUMBER(peer.election_timeout_ms, 150, 60000, 1000),
+    NUMBER(peer.rollback_timeout_ms, 0, 86400000, SR_ROLLBACK_TIMEOUT_MS),
     NUMBER(peer.commit_delay_ms, 0, 20, 1),
     NUMBER(peer.tick_ms, 5, 1000, 50),
     NUMBER(storage.map_bytes, 64 * MIB, 64 * TIB, 0), /* the store's own default */

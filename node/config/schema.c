@@ -121,6 +121,7 @@ static const cyaml_schema_field_t peer_fields[] = {
     CYAML_FIELD_STRING_PTR("listen", REQUIRED, PEER, listen, 1, TEXT_MAX),
     CYAML_FIELD_MAPPING("tls", CYAML_FLAG_DEFAULT, PEER, tls, tls_fields),
     CYAML_FIELD_UINT("election_timeout_ms", IF_GIVEN, PEER, election_timeout_ms),
+    CYAML_FIELD_UINT("rollback_timeout_ms", IF_GIVEN, PEER, rollback_timeout_ms),
     CYAML_FIELD_UINT("commit_delay_ms", IF_GIVEN, PEER, commit_delay_ms),
     CYAML_FIELD_UINT("tick_ms", IF_GIVEN, PEER, tick_ms),
     CYAML_FIELD_SEQUENCE("places", OPTIONAL, PEER, places, &place_value, 1, SR_MEMBERS_MAX),

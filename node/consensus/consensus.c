@@ -78,7 +78,7 @@ static int start_core(struct sr_consensus *consensus, const struct sr_consensus_
         .members = ids,
         .member_count = options->member_count,
         .joins = options->joins,
-        .recalls = options->feature_level >= SR_FEATURE_LEVEL_TRUST,
+        .rollback_timeout_ms = options->rollback_timeout_ms,
         .election_timeout_ms = options->election_timeout_ms,
         .commit_delay_ms = options->commit_delay_ms,
         .log_state = options->log_state,

@@ -50,6 +50,7 @@ struct sr_consensus_options {
     const char *peer_listen;
     const struct sr_tls_files *peer_tls;
     unsigned election_timeout_ms; /* 150 .. 60000 */
+    unsigned rollback_timeout_ms; /* see core/rollback.c; 0: never */
     unsigned commit_delay_ms;     /* see core/gather.h */
     unsigned tick_ms;             /* 5 .. 1000, at most a third of the election timeout */
     struct sr_raftlog *log;

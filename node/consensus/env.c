@@ -12,7 +12,6 @@
 #include "base/clock.h"
 #include "node/consensus/loop.h"
 #include "proto/command.h"
-#include "proto/level.h"
 
 void sr_consensus_fail(void *arg, const struct sr_err *err)
 {
@@ -68,6 +67,12 @@ static int env_set_vote(void *arg, uint64_t term, uint64_t voted_for, struct sr_
     return sr_raftlog_set_vote(consensus->options.log, term, voted_for, err);
 }
 
+static int env_set_finding(void *arg, const struct sr_rollback_finding *finding, struct sr_err *err)
+{
+    struct sr_consensus *consensus = arg;
+    return sr_raftlog_set_finding(consensus->options.log, finding, err);
+}
+
 static void env_log_submit(void *arg, struct sr_core_op *op)
 {
     struct sr_consensus *consensus = arg;
@@ -108,13 +113,6 @@ static bool env_is_command(void *arg, struct sr_bytes packed)
 {
     (void)arg;
     return sr_command_check(packed, NULL) == SR_OK;
-}
-
-static bool env_recalls(void *arg, uint64_t member)
-{
-    struct sr_consensus *consensus = arg;
-    return consensus->peers != NULL &&
-           sr_peers_level(consensus->peers, member) >= SR_FEATURE_LEVEL_TRUST;
 }
 
 static void env_apply(void *arg, uint64_t index, uint64_t term, uint32_t type, const uint8_t *data,
@@ -179,12 +177,12 @@ struct sr_core_env sr_consensus_env(struct sr_consensus *consensus)
         .log_append_now = env_log_append_now,
         .get_metadata = env_get_metadata,
         .set_vote = env_set_vote,
+        .set_finding = env_set_finding,
         .log_submit = env_log_submit,
         .task_submit = env_task_submit,
         .send = env_send,
         .is_up = env_is_up,
         .is_command = env_is_command,
-        .recalls = env_recalls,
         .apply = env_apply,
         .apply_backlog = env_apply_backlog,
         .durable_index = env_durable_index,

@@ -202,8 +202,6 @@ static bool is_known_to(const struct member *to, const Strongroom__Envelope *env
     case STRONGROOM__ENVELOPE__MESSAGE_IMAGE_NEEDED:
     case STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT:
         return sr_gauge_read(&to->metrics.feature_level) >= SR_FEATURE_LEVEL_CLUSTER;
-    case STRONGROOM__ENVELOPE__MESSAGE_RECALL:
-        return sr_gauge_read(&to->metrics.feature_level) >= SR_FEATURE_LEVEL_TRUST;
     default:
         return true;
     }
@@ -247,12 +245,6 @@ bool sr_peers_is_up(const struct sr_peers *peers, uint64_t member)
 {
     const struct member *to = members_find(peers, member);
     return to != NULL && to->outgoing.state == OUTGOING_UP;
-}
-
-unsigned sr_peers_level(const struct sr_peers *peers, uint64_t member)
-{
-    const struct member *of = members_find(peers, member);
-    return of == NULL ? 0 : (unsigned)sr_gauge_read(&of->metrics.feature_level);
 }
 
 uint64_t sr_peers_incarnation(const struct sr_peers *peers, uint64_t member)

@@ -110,8 +110,6 @@ bool sr_peers_send(struct sr_peers *peers, uint64_t member, const Strongroom__En
 /* Send what is queued on all links; once a loop turn. */
 void sr_peers_flush(struct sr_peers *peers);
 bool sr_peers_is_up(const struct sr_peers *peers, uint64_t member);
-/* The feature level that @member offers, as its last hello said; 0: not known. */
-unsigned sr_peers_level(const struct sr_peers *peers, uint64_t member);
 /* Any thread: the incarnation of the data directory that @member came with; 0: not known. */
 uint64_t sr_peers_incarnation(const struct sr_peers *peers, uint64_t member);
 

@@ -12,7 +12,8 @@
  *              end mark 4. Whole sectors, and none of them all zeros.
  *   body       for each entry: term 8, type 4, size 4, data
  *   vote       two slots of a sector: preamble, sequence 8, counter 8, sealed {term, voted for,
- *              newest segment, oldest segment} and tag, zeros
+ *              newest segment, oldest segment, rollback finding: member, term, index} and
+ *              tag, zeros
  *   manifest   preamble, size 8, sealed data and tag
  *
  * The chain value is the tag of the last frame, or of the segment header before the first frame.
@@ -175,6 +176,7 @@ struct sr_raftlog_vote {
     uint64_t voted_for;
     uint64_t newest; /* newest segment; 0: there never was one */
     uint64_t oldest;
+    struct sr_rollback_finding finding;
 };
 
 /* The segment that new frames go to. */

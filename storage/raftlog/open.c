@@ -322,6 +322,7 @@ int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog 
         .first_index = sr_raftlog_index_first(&log->index),
         .last_index = log->index.last_index,
         .dropped_bytes = found.dropped,
+        .finding = log->vote.finding,
     };
     *ret = log;
     return SR_OK;

@@ -69,6 +69,18 @@ struct sr_raftlog_options {
     bool is_read_only;
 };
 
+/* An entry of a log. Zero for an empty log. */
+struct sr_log_position {
+    uint64_t term;
+    uint64_t index;
+};
+
+/* A detected rollback of this log (decision 0025). The log stores it, but does not interpret it. */
+struct sr_rollback_finding {
+    uint64_t member;                 /* that detected it; 0: there is no finding */
+    struct sr_log_position position; /* the end of that member's log */
+};
+
 /* What the log found when it was opened. */
 struct sr_raftlog_state {
     uint64_t term;
@@ -76,6 +88,7 @@ struct sr_raftlog_state {
     uint64_t first_index; /* of the oldest entry kept on disk; last_index + 1 when there is none */
     uint64_t last_index;
     uint64_t dropped_bytes; /* of an unsynced tail */
+    struct sr_rollback_finding finding;
 };
 
 /* Open the log, or create it. SR_CORRUPT, SR_FORMAT, SR_KEY (files of another member or another
@@ -114,6 +127,10 @@ int sr_raftlog_wants_prepare(struct sr_raftlog *log);
  * appends and syncs. */
 int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_for,
                         struct sr_err *err);
+/* Store and sync @finding next to the vote, with the same rules for threads. Needs no free space.
+ */
+int sr_raftlog_set_finding(struct sr_raftlog *log, const struct sr_rollback_finding *finding,
+                           struct sr_err *err);
 
 /* Read entry @index, which must be synced. @ret_entry->data points into @scratch. SR_NOT_FOUND when
  * the log does not hold the entry. Another thread may call this during appends and syncs. */

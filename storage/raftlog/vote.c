@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The vote file: the term, the vote, and the numbers of the newest and oldest segment. It has two
- * slots of one sector each, which are written in turn, so the previous state always survives. A
- * disk writes a sector whole or not at all. So a slot that is neither valid nor untouched is
- * damage.
+ * The vote file: the term, the vote, a rollback finding, and the numbers of the newest and oldest
+ * segment. It has two slots of one sector each, which are written in turn, so the previous state
+ * always survives. A disk writes a sector whole or not at all. So a slot that is neither valid nor
+ * untouched is damage.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 #define NAME         "vote"
 #define FILE_BYTES   ((size_t)2 * SR_RAFTLOG_SECTOR)
 #define CLEAR_BYTES  (SR_RAFTLOG_PREAMBLE_BYTES + 16)
-#define SEALED_BYTES 32
+#define SEALED_BYTES 56
 #define SLOT_BYTES   (CLEAR_BYTES + SEALED_BYTES + SR_SEAL_TAG_BYTES)
 
 /* Read one slot. Its sequence is 0 if it was never written. */
@@ -52,6 +52,9 @@ static int open_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_raft
     ret->voted_for = sr_get_u64(plain + 8);
     ret->newest = sr_get_u64(plain + 16);
     ret->oldest = sr_get_u64(plain + 24);
+    ret->finding.member = sr_get_u64(plain + 32);
+    ret->finding.position.term = sr_get_u64(plain + 40);
+    ret->finding.position.index = sr_get_u64(plain + 48);
     return SR_OK;
 }
 
@@ -183,6 +186,9 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     sr_put_u64(plain + 8, log->vote.voted_for);
     sr_put_u64(plain + 16, log->vote.newest);
     sr_put_u64(plain + 24, log->vote.oldest);
+    sr_put_u64(plain + 32, log->vote.finding.member);
+    sr_put_u64(plain + 40, log->vote.finding.position.term);
+    sr_put_u64(plain + 48, log->vote.finding.position.index);
     int status = sr_seal(log->vote_sealer, SR_DOMAIN_VOTE, counter, slot, CLEAR_BYTES, plain,
                          SEALED_BYTES, slot + CLEAR_BYTES, err);
     if (status != SR_OK) {
@@ -220,20 +226,45 @@ int sr_raftlog_vote_reseal(struct sr_raftlog *log, struct sr_err *err)
     return status;
 }
 
-int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_for,
-                        struct sr_err *err)
+/* Locks the vote for an update by the consensus loop, whose wait for the disk is monitored. */
+static int begin_update(struct sr_raftlog *log, struct sr_err *err)
 {
     int status = sr_raftlog_usable(log, err);
-    if (status != SR_OK) {
-        return status;
+    if (status == SR_OK) {
+        atomic_store(&log->vote_since_ns, sr_clock_monotonic_ns());
+        sr_raftlog_lock(&log->vote_mutex);
     }
-    atomic_store(&log->vote_since_ns, sr_clock_monotonic_ns());
-    sr_raftlog_lock(&log->vote_mutex);
-    sr_check(term >= log->vote.term);
-    log->vote.term = term;
-    log->vote.voted_for = voted_for;
-    status = sr_raftlog_vote_store(log, err);
+    return status;
+}
+
+static int commit_update(struct sr_raftlog *log, struct sr_err *err)
+{
+    int status = sr_raftlog_vote_store(log, err);
     sr_raftlog_unlock(&log->vote_mutex);
     atomic_store(&log->vote_since_ns, 0);
     return status;
+}
+
+int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_for,
+                        struct sr_err *err)
+{
+    int status = begin_update(log, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_check(term >= log->vote.term);
+    log->vote.term = term;
+    log->vote.voted_for = voted_for;
+    return commit_update(log, err);
+}
+
+int sr_raftlog_set_finding(struct sr_raftlog *log, const struct sr_rollback_finding *finding,
+                           struct sr_err *err)
+{
+    int status = begin_update(log, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    log->vote.finding = *finding;
+    return commit_update(log, err);
 }

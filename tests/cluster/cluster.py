@@ -153,6 +153,7 @@ class Node:
                        **self.cluster.client},
             "peer": {"listen": f"{self.address}:{self.peer_port}", "tls": tls,
                      "election_timeout_ms": self.cluster.election_timeout_ms, "tick_ms": 25,
+                     **self.cluster.peer,
                      **({"places": self.places} if self.places else {})},
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
             "storage": {"disk_reserve_bytes": 1 << 20, **self.cluster.storage},
@@ -244,7 +245,8 @@ class Cluster:
     network.py) each zone is a host of its own, otherwise all are on the loopback address."""
 
     def __init__(self, directory, size=0, name="test", election_timeout_ms=300, storage=None,
-                 zones=None, network=None, login=None, client=None):
+                 zones=None, network=None, login=None, client=None, peer=None):
+        self.peer = peer or {}
         self.client = client or {}
         self.storage = storage or {}
         self.login = login or {}

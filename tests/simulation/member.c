@@ -51,13 +51,6 @@ static uint32_t env_random(void *arg)
     return (uint32_t)world_random(member->world, (uint64_t)1 << 32);
 }
 
-static bool env_recalls(void *arg, uint64_t member)
-{
-    (void)arg;
-    (void)member;
-    return true;
-}
-
 void member_fail(void *arg, const struct sr_err *err)
 {
     struct member *member = arg;
@@ -171,8 +164,7 @@ static bool start_core(struct member *member, const struct sr_raftlog_state *sta
         .members = ids,
         .member_count = roster_known(world, member->at, ids),
         .joins = member->at >= world->roster.initial_members,
-        .recalls = true,
-        .recall_patience_ms = world->rollback_timeout_ms,
+        .rollback_timeout_ms = world->rollback_timeout_ms,
         .election_timeout_ms = world->config.peer.election_timeout_ms,
         .commit_delay_ms = world->config.peer.commit_delay_ms,
         .log_state = *state,
@@ -188,7 +180,6 @@ static bool start_core(struct member *member, const struct sr_raftlog_state *sta
                 .random = env_random,
                 .send = network_send,
                 .is_up = network_is_up,
-                .recalls = env_recalls,
                 .answer = env_answer,
                 .proposal_done = env_proposal_done,
                 .read_done = env_read_done,

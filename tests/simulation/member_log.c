@@ -45,6 +45,12 @@ static int set_vote(void *arg, uint64_t term, uint64_t voted_for, struct sr_err 
     return status;
 }
 
+static int set_finding(void *arg, const struct sr_rollback_finding *finding, struct sr_err *err)
+{
+    struct member *member = arg;
+    return sr_raftlog_set_finding(member->log, finding, err);
+}
+
 static void push(struct sr_mail ***end, struct sr_mail *mail)
 {
     mail->next = NULL;
@@ -123,6 +129,7 @@ void member_log_env(struct sr_core_env *env)
     env->log_append_now = log_append_now;
     env->get_metadata = get_metadata;
     env->set_vote = set_vote;
+    env->set_finding = set_finding;
     env->log_submit = log_submit;
     env->task_submit = task_submit;
 }

@@ -191,7 +191,7 @@ static void a_log_released_too_early_is_found(void **state)
 static void a_member_that_forgets_and_votes_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_RECALL, 0, 200, ""); /* which rule breaks first differs */
+    is_found(SR_GUARD_ROLLBACK, 0, 200, ""); /* which rule breaks first differs */
 }
 
 static void a_lost_event_is_found(void **state)

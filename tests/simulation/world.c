@@ -172,7 +172,7 @@ static void open_world(struct world *world, const struct world_options *options)
     roster_init(world);
     world->snapshots_wanted = world_chance(world, 2);
     world->forgetful = world_random(world, 2 * world->count);
-    world->rollback_timeout_ms = world->forgetful < world->count ? 60000 : SR_RECALL_PATIENCE_MS;
+    world->rollback_timeout_ms = world->forgetful < world->count ? 60000 : SR_ROLLBACK_TIMEOUT_MS;
     for (size_t i = 0; i < world->count; i++) {
         member_init(&world->members[i], world, i);
         world->members[i].start_at_ns = roster_has(world, i)

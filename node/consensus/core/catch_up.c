@@ -53,7 +53,7 @@ void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, ui
         return;
     }
     if (rejected == 0 && last_index >= core->raft.trail.snapshot.index &&
-        last_index >= peer->recall.lost) {
+        last_index >= peer->lost) {
         sr_core_catch_up_stop(peer); /* libraft has the rest */
     } else if (catch_up->state == SR_CATCH_UP_SENT &&
                ((rejected == 0 && last_index >= catch_up->last) ||

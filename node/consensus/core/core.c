@@ -62,7 +62,6 @@ static void take_options(struct sr_core *core, const struct sr_core_options *opt
 {
     core->options = *options;
     core->options.members = NULL;
-    core->options.recalls = options->recalls && sr_core_guarded(core, SR_GUARD_RECALL);
     core->metrics = options->metrics;
     core->env = options->env;
     core->batches.gather.delay_ns = options->commit_delay_ms * UINT64_C(1000000);
@@ -71,9 +70,6 @@ static void take_options(struct sr_core *core, const struct sr_core_options *opt
     }
     if (core->options.trailing_bytes == 0) {
         core->options.trailing_bytes = TRAILING_BYTES;
-    }
-    if (core->options.recall_patience_ms == 0) {
-        core->options.recall_patience_ms = SR_RECALL_PATIENCE_MS;
     }
     if (core->options.entries_in_flight == 0) {
         core->options.entries_in_flight = SR_CORE_ENTRIES_IN_FLIGHT;
@@ -157,7 +153,7 @@ int sr_core_start(const struct sr_core_options *options, struct sr_core **ret, s
     sr_check(raft_start(&core->raft) == 0);
     sr_core_members_update(core);
     core->state = RAFT_FOLLOWER;
-    sr_core_recall_start(core, &options->log_state, core->options.recalls ? draw_number(core) : 0);
+    sr_core_rollback_start(core, &options->log_state, draw_number(core));
     *ret = core;
     return SR_OK;
 }
@@ -217,8 +213,8 @@ static void receive(struct sr_core *core, struct sr_core_peer *peer, const struc
     case STRONGROOM__ENVELOPE__MESSAGE_PROGRESS:
         sr_core_progress_told(core, peer, envelope->progress);
         break;
-    case STRONGROOM__ENVELOPE__MESSAGE_RECALL:
-        sr_core_recall_heard(core, peer, envelope->recall);
+    case STRONGROOM__ENVELOPE__MESSAGE_ROLLBACK_CHECK:
+        sr_core_rollback_received(core, peer, envelope->rollback_check);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_IMAGE_NEEDED:
         sr_core_snapshot_needed(core, peer, envelope->image_needed);
@@ -294,7 +290,7 @@ void sr_core_turn_end(struct sr_core *core)
     sr_core_election_turn(core);
     sr_core_members_turn(core);
     sr_core_leadership_notice(core);
-    sr_core_recall_turn(core);
+    sr_core_rollback_turn(core);
     sr_core_applies_drain(core);
     sr_core_batches_propose(core);
     sr_core_forward(core);
@@ -321,7 +317,7 @@ void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info
         .commit_index = core->applies.seen,
         .applied_index = core->applies.applied,
         .log_full = core->log_full,
-        .in_doubt = core->recall.in_doubt,
-        .set_back = core->recall.set_back,
+        .in_doubt = !sr_core_rollback_may_stand(core),
+        .set_back = core->rollback.finding.member != 0,
     };
 }

@@ -2,7 +2,7 @@
  *
  * Consensus without threads, loop, disk or network. It is libraft with our raft_io and raft_fsm,
  * and the queues around them. The environment is a table of functions, so that the node and a
- * simulator run the same code. Call it from one thread. Only set_vote blocks.
+ * simulator run the same code. Call it from one thread. Only set_vote and set_finding block.
  *
  *   propose, read ─► waiting ─► one log entry, one read round ─► libraft ─► env: log, send, apply
  *   receive ───────► validated, split ─────────────────────────► libraft
@@ -83,15 +83,14 @@ struct sr_core_env {
     int (*get_metadata)(void *arg, struct sr_buf *ret_data, struct sr_err *err);
     /* The vote must be durable when this returns: libraft answers the candidate right after. */
     int (*set_vote)(void *arg, uint64_t term, uint64_t voted_for, struct sr_err *err);
+    /* Likewise durable on return. The next start gets it in options.log_state. */
+    int (*set_finding)(void *arg, const struct sr_rollback_finding *finding, struct sr_err *err);
     void (*log_submit)(void *arg, struct sr_core_op *op);
     void (*task_submit)(void *arg, struct sr_core_task *task);
     /* ---- network; false when it could not be queued ---- */
     bool (*send)(void *arg, uint64_t member, const Strongroom__Envelope *envelope,
                  const struct sr_bytes *payload, size_t payload_count);
     bool (*is_up)(void *arg, uint64_t member); /* the same that sr_core_link says */
-    /* Whether the version of @member, which is up, says what it remembers (recall.c). Called only
-     * with options.recalls. */
-    bool (*recalls)(void *arg, uint64_t member);
     /* ---- state ---- */
     /* Whether the state can apply what another member forwards as a command. NULL: any. */
     bool (*is_command)(void *arg, struct sr_bytes packed);
@@ -129,9 +128,8 @@ struct sr_core_options {
      * sr_core_set_members, they also say whom this node speaks to. */
     const uint64_t *members;
     size_t member_count;
-    bool joins;   /* an empty log stays empty until the cluster's leader sends its entries */
-    bool recalls; /* members tell each other what they remember: recall.c */
-    unsigned recall_patience_ms; /* 0: SR_RECALL_PATIENCE_MS */
+    bool joins; /* an empty log stays empty until the cluster's leader sends its entries */
+    unsigned rollback_timeout_ms; /* see rollback.c; 0: never */
     unsigned election_timeout_ms;
     unsigned commit_delay_ms; /* see gather.h */
     struct sr_raftlog_state log_state;
@@ -166,13 +164,14 @@ enum sr_core_guard {
     SR_GUARD_CHANGE_TERM = 1 << 12,     /* members change after an entry of this term */
     SR_GUARD_SOLE_TERM = 1 << 13,       /* a sole voter leads in a term of its own */
     SR_GUARD_LEARNER_VOTES = 1 << 14,   /* a learner that is asked for its vote may give it */
-    SR_GUARD_RECALL = 1 << 20,          /* a member that starts asks what it had before it votes */
+    SR_GUARD_ROLLBACK = 1 << 20,        /* a member that starts runs the rollback check */
     SR_GUARD_CONFIGURATION = 1 << 15,   /* a snapshot has the configuration of its index */
     SR_GUARD_COMMIT_FIRST = 1 << 16,    /* commits are told before the next configuration */
     SR_GUARD_ASK_FIRST = 1 << 17,       /* a pre-vote before each election */
     SR_GUARD_STAND_AGAIN = 1 << 18,     /* a leader that a mere term has deposed stands at once */
     SR_GUARD_LEASES = 1 << 21,          /* a new leader lets all leases begin anew */
     SR_GUARD_LOST_VOTE = 1 << 19,       /* a member hears of its lost vote once that is committed */
+    SR_GUARD_PROMOTION = 1 << 22,       /* a learner gets its promotion after two voters */
 };
 
 /* Start from what the log has. An empty log gets its first entry, unless this node joins.

@@ -11,7 +11,7 @@
  *      it refuses to vote. If that leader is gone, the others may lack just this vote. The
  *      candidate asks only those that it knows as voters. What makes a vote safe (one a term, for a
  *      log that is not behind) does not depend on the configuration. So a learner answers as a
- *      voter would.
+ *      voter would. So does a member that a rollback has left without a configuration.
  *   3. In libraft, a learner keeps its leader until it hears of another one, and refuses every vote
  *      meanwhile. So here it forgets its leader when a voter would.
  *   4. In libraft, a candidate asks whether it would be elected (pre-vote) before its first
@@ -22,7 +22,7 @@
  *      leader stands for election at once. It may ask voters that believe they have a leader, since
  *      that leader is itself. It asks for pre-votes first, too: somebody else may have been elected
  *      by now.
- *   6. A voter that may not stand (recall_rules.c) does not: each tick starts its election timer
+ *   6. A voter that may not stand (rollback.c) does not: each tick starts its election timer
  *      anew.
  */
 #include <inttypes.h>
@@ -30,6 +30,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
+#include "node/consensus/core/raft_decode.h"
 
 bool sr_core_sole_voter(const struct sr_core *core)
 {
@@ -95,7 +96,7 @@ void sr_core_election_tick(struct sr_core *core)
         return;
     }
     bool silent = core->now_ms - core->leader_heard_ms >= core->options.election_timeout_ms;
-    bool may_stand = sr_core_is_voter(core, core->options.self) && sr_core_recall_may_stand(core);
+    bool may_stand = sr_core_is_voter(core, core->options.self) && sr_core_rollback_may_stand(core);
     if (sr_core_sole_voter(core)) {
         if (timer_expires(core) && sr_core_guarded(core, SR_GUARD_SOLE_TERM)) {
             take_term(core, core->raft.current_term + 1);
@@ -140,7 +141,7 @@ void sr_core_election_turn(struct sr_core *core)
     }
     if (raft->state == RAFT_LEADER || raft->follower_state.current_leader.id != 0) {
         core->stands_until_ms = 0;
-    } else if (raft->last_stored == raft_last_index(raft) && sr_core_recall_may_stand(core)) {
+    } else if (raft->last_stored == raft_last_index(raft) && sr_core_rollback_may_stand(core)) {
         raft->election_timer_start =
             core->now_ms - raft->follower_state.randomized_election_timeout;
         sr_core_raft_tick(core);
@@ -149,27 +150,20 @@ void sr_core_election_turn(struct sr_core *core)
 
 /* ---- votes ---- */
 
-/* Pretend to be a voter. libraft uses our role only to decide whether we vote. */
-int sr_core_election_vote_as_voter(struct sr_core *core)
+/* libraft reads the configuration only to decide whether this node may vote. So it is shown one in
+ * which this node is a voter. */
+void sr_core_election_vote(struct sr_core *core, struct sr_core_peer *peer,
+                           struct raft_message *request)
 {
-    struct raft_configuration *conf = &core->raft.configuration;
-    for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].id == core->options.self &&
-            sr_core_guarded(core, SR_GUARD_LEARNER_VOTES)) {
-            int role = conf->servers[i].role;
-            conf->servers[i].role = RAFT_VOTER;
-            return role;
-        }
+    struct raft *raft = &core->raft;
+    if (raft->state != RAFT_FOLLOWER || sr_core_is_voter(core, core->options.self) ||
+        !sr_core_guarded(core, SR_GUARD_LEARNER_VOTES)) {
+        sr_core_deliver(core, peer, request);
+        return;
     }
-    return -1;
-}
-
-void sr_core_election_voted(struct sr_core *core, int role)
-{
-    struct raft_configuration *conf = &core->raft.configuration;
-    for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].id == core->options.self && role >= 0) {
-            conf->servers[i].role = role;
-        }
-    }
+    struct raft_configuration real = raft->configuration;
+    struct raft_server self = {.id = raft->id, .address = raft->address, .role = RAFT_VOTER};
+    raft->configuration = (struct raft_configuration){.servers = &self, .n = 1};
+    sr_core_deliver(core, peer, request);
+    raft->configuration = real;
 }

@@ -25,7 +25,7 @@ struct sr_consensus_info {
     /* For how long the oldest write to this node's disk has been waiting; 0: none waits. The
      * consensus loop may wait for the disk, too. Then no leader is known. */
     uint64_t disk_waits_ms;
-    bool in_doubt; /* it has just started, or is set back: it does not vote yet */
+    bool in_doubt; /* the rollback check keeps it from standing for election */
     bool set_back; /* its log lacks what it once had */
 };
 
@@ -43,6 +43,8 @@ struct sr_consensus_metrics {
     struct sr_counter refused_messages;   /* of peers, which broke a rule of the protocol */
     struct sr_counter contradictions;     /* of committed entries, by a leader */
     struct sr_counter set_backs;          /* of this node: its log lacks what it once had */
+    struct sr_counter rollback_timeouts;  /* of the rollback check */
+    struct sr_counter rollback_conflicts; /* skipped voters that returned with discarded entries */
     struct sr_counter membership_changes; /* of libraft's configuration, as leader */
     struct sr_histogram commit_duration;  /* from raft_apply to apply, on the leader */
 };

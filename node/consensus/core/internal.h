@@ -58,30 +58,18 @@ void sr_core_progress_turn(struct sr_core *core);
 void sr_core_progress_told(struct sr_core *core, const struct sr_core_peer *peer,
                            const Strongroom__Progress *message);
 
-/* recall.c */
-void sr_core_recall_start(struct sr_core *core, const struct sr_raftlog_state *found, uint64_t run);
-void sr_core_recall_turn(struct sr_core *core);
-/* Note what the leader calls committed, after libraft has taken @message. */
-void sr_core_recall_committed(struct sr_core *core, const Strongroom__AppendEntries *message);
-/* @peer has acknowledged everything up to @index to us, the leader of @term. */
-void sr_core_recall_acknowledged(struct sr_core_peer *peer, uint64_t term, uint64_t index);
-/* @peer was in @term, so it has that term on disk. */
-void sr_core_recall_seen(struct sr_core_peer *peer, uint64_t term);
-/* The link to @peer is up: first of all, tell it what we remember. */
-void sr_core_recall_greet(struct sr_core *core, struct sr_core_peer *peer);
-void sr_core_recall_heard(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__Recall *message);
-/* Have all members told again what we remember. */
-void sr_core_recall_tell_again(struct sr_core *core);
-
-/* recall_rules.c */
-/* End the doubt of this member, if the rules allow it. */
-void sr_core_recall_judge(struct sr_core *core);
-/* Whether this member may follow @leader in @term, and confirm its reads. */
-bool sr_core_recall_may_follow(const struct sr_core *core, const struct sr_core_peer *leader,
-                               uint64_t term);
-bool sr_core_recall_may_stand(const struct sr_core *core);
-bool sr_core_recall_may_vote(const struct sr_core *core, const Strongroom__RequestVote *message);
+/* rollback.c */
+/* @run must differ from that of every earlier start. */
+void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state *found,
+                            uint64_t run);
+void sr_core_rollback_turn(struct sr_core *core);
+void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
+                               const Strongroom__RollbackCheck *report);
+/* Records that @peer has stored @term, and has synced its log up to @index in that term. */
+void sr_core_rollback_note(struct sr_core_peer *peer, uint64_t term, uint64_t index);
+/* Whether this node may vote for a candidate whose log ends at @last. */
+bool sr_core_rollback_may_elect(const struct sr_core *core, struct sr_log_position last);
+bool sr_core_rollback_may_stand(const struct sr_core *core);
 
 /* retention.c */
 /* @peer needs entry @needs, which is not in the log any more. */
@@ -102,9 +90,9 @@ bool sr_core_election_disturbs(const struct sr_core *core);
 void sr_core_election_forget_leader(struct sr_core *core);
 /* As a follower: go on to @term, unless that is past. Then give no further vote in the term. */
 void sr_core_election_abstain(struct sr_core *core, uint64_t term);
-/* Call these two before and after libraft gets a request for our vote. */
-int sr_core_election_vote_as_voter(struct sr_core *core);
-void sr_core_election_voted(struct sr_core *core, int role);
+/* Gives libraft a request for this node's vote, whatever role this node has in its own log. */
+void sr_core_election_vote(struct sr_core *core, struct sr_core_peer *peer,
+                           struct raft_message *request);
 
 /* boot.c */
 int sr_core_boot_load(struct sr_core *core, const struct sr_core_options *options,

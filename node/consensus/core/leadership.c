@@ -39,7 +39,7 @@ static void step_into(struct sr_core *core, uint64_t term)
         core->peers[i].answered_ms = 0;
         core->peers[i].told_commit = 0;
         core->peers[i].awaited = 0;
-        core->peers[i].recall.lost = 0;
+        core->peers[i].lost = 0;
     }
     sr_log(SR_LOG_INFO, "consensus", "this node leads", "term=%" PRIu64 " last_index=%" PRIu64,
            term, core->floor);

@@ -95,9 +95,6 @@ static void make_peer(struct sr_core *core, uint64_t member)
     *peer = (struct sr_core_peer){.id = member};
     peer->up = core->env.is_up(core->env.arg, member);
     sr_core_address(member, peer->address);
-    if (peer->up) {
-        sr_core_recall_greet(core, peer);
-    }
 }
 
 static void forget_peer(struct sr_core *core, struct sr_core_peer *peer)
@@ -207,7 +204,6 @@ void sr_core_members_turn(struct sr_core *core)
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->went_down) {
             peer->went_down = false;
-            peer->recall.told_ms = 0;
             peer->sent_last = 0;
             peer->hinted = false; /* it may come back with another log */
             peer->mistrusted = false;
@@ -224,11 +220,8 @@ void sr_core_link(struct sr_core *core, uint64_t member, bool up)
 {
     struct sr_core_peer *peer = sr_core_peer(core, member);
     if (peer != NULL) {
-        peer->recall.down_ms = peer->up && !up ? core->now_ms : peer->recall.down_ms;
         peer->went_down = peer->went_down || (peer->up && !up);
         peer->up = up;
-        if (up) {
-            sr_core_recall_greet(core, peer);
-        }
+        peer->rollback.report_ms = 0;
     }
 }

@@ -61,7 +61,7 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
 {
     raft_index match = 0;
     const struct sr_core_peer *peer = sr_core_peer(core, member);
-    if (peer != NULL && (peer->recall.is_set_back || peer->recall.lost != 0)) {
+    if (peer != NULL && (peer->rollback.is_rolled_back || peer->lost != 0)) {
         return false; /* libraft still counts entries that it has lost */
     }
     if (!sr_core_responds(core, member) || raft_match_index(&core->raft, member, &match) != 0 ||

@@ -179,47 +179,38 @@ struct sr_core_retention {
 /* The desired members, both configurations and the learned members may all differ. */
 #define SR_CORE_PEERS_MAX (3 * SR_MEMBERS_MAX + SR_PEERS_MAX)
 
-struct sr_core_promise {
-    uint64_t term;  /* the newest term in which it acknowledged entries */
-    uint64_t index; /* up to where, in that term */
-    uint64_t voted_term;
-    uint64_t seen_term; /* the newest in which it was a candidate, led or answered */
+/* The voters of two configurations. */
+#define SR_CORE_VOTERS_MAX (2 * SR_MEMBERS_MAX)
+
+/* Another member's part in the rollback check: rollback.c. */
+struct sr_core_peer_rollback {
+    uint64_t run; /* this and the next: see RollbackCheck in peer.proto */
+    uint64_t round;
+    uint64_t report_ms; /* when its next report is due */
+    bool has_reported;  /* in this node's round */
+    bool is_rolled_back;
+    /* The highest term that it is known to have stored, and its synced log in that term. */
+    struct sr_log_position stored;
+    struct sr_log_position stored_before; /* the same, before its current run */
 };
 
-/* What this node and a member remember of each other: recall.c. */
-struct sr_core_peer_recall {
-    uint64_t run;                    /* drawn at each start of its process */
-    struct sr_core_promise promised; /* to us, in its present run */
-    struct sr_core_promise before;   /* to us, in earlier runs */
-    uint64_t down_ms;                /* when our link to it fell last; 0: never */
-    uint64_t told_ms;                /* when we last told it what we remember; 0: we must */
-    bool was_gone;                   /* at our start, as a witness has said */
-    /* What it has said since our start. */
-    bool heard;
-    bool is_mute; /* its version does not say what it remembers */
-    bool is_witness;
-    bool is_set_back;
-    uint64_t last_term;
-    uint64_t last_index;
-    uint64_t awaited[SR_MEMBERS_MAX]; /* this and the next two: see Recall in peer.proto */
-    size_t awaited_count;
-    size_t spared;
-    uint64_t owed; /* what we acknowledged to it in this term; 0: nothing */
-    uint64_t lost; /* on the leader: it once had all up to here, and lost some; 0: it has all */
-};
-
-struct sr_core_recall {
-    uint64_t run;  /* of this process, drawn at its start */
-    bool in_doubt; /* no vote, no candidacy */
-    bool set_back;
-    uint64_t since_ms;
-    uint64_t start_term; /* these three: what the disk had at the start */
-    uint64_t start_vote;
-    uint64_t start_index;
-    uint64_t committed;  /* the highest index that a leader has called committed */
-    uint64_t exact_term; /* the last term for which that is certain */
-    uint64_t led_ms;     /* when we led last */
-    uint64_t known_term; /* the newest that was told of while this member was in doubt */
+/* This node's rollback check: rollback.c. */
+struct sr_core_rollback {
+    uint64_t run;
+    uint64_t round;
+    uint64_t start_term;          /* on disk at startup */
+    struct sr_log_position start; /* of the last entry at startup */
+    bool is_checking;
+    bool is_waiting; /* for reports: the node neither follows nor votes */
+    bool is_detected;
+    bool has_timed_out;
+    uint64_t timeout_term; /* the term at the last timeout */
+    uint64_t since_ms;     /* the timeout counts from here */
+    uint64_t warned_ms;
+    struct sr_log_position floor;        /* the best log of this round */
+    uint64_t voters[SR_CORE_VOTERS_MAX]; /* according to that log */
+    size_t voter_count;
+    struct sr_rollback_finding finding; /* as on disk */
 };
 
 struct sr_core_peer {
@@ -242,6 +233,7 @@ struct sr_core_peer {
     uint64_t told_term;   /* of the last AppendEntries that it was sent */
     bool mistrusted;    /* it contradicts an entry that is committed here: not heard as a leader */
     uint64_t said_term; /* the term that it has for the entry in doubt; 0: no answer yet */
+    uint64_t lost;      /* it acknowledged entries up to here and has lost some; 0: it has all */
     /* Entries under way: sent, and neither accepted nor refused yet. */
     uint64_t sent_term;
     uint64_t sent_prev;
@@ -259,7 +251,7 @@ struct sr_core_peer {
     struct sr_core_questions leases_waiting;
     struct sr_core_catch_up catch_up;
     struct sr_core_retention retention;
-    struct sr_core_peer_recall recall;
+    struct sr_core_peer_rollback rollback;
     uint64_t image_bytes; /* of a snapshot of this node that it is fetching */
     uint64_t image_total;
 };
@@ -339,7 +331,7 @@ struct sr_core {
     struct sr_core_peer peers[SR_CORE_PEERS_MAX]; /* without ourselves */
     size_t peer_count;
     struct sr_core_members members;
-    struct sr_core_recall recall;
+    struct sr_core_rollback rollback;
     struct sr_core_progress progress;
 
     /* Log. */

@@ -25,8 +25,8 @@ static void add_member(struct sr_core *core, uint64_t member)
     *one = (struct sr_member_progress){.id = member, .role = sr_core_role(core, member)};
     one->up = sr_core_responds(core, member);
     one->caught_up = sr_core_caught_up(core, member);
-    one->set_back =
-        peer == NULL ? core->recall.set_back : peer->recall.is_set_back || peer->recall.lost != 0;
+    one->set_back = peer == NULL ? core->rollback.finding.member != 0
+                                 : peer->rollback.is_rolled_back || peer->lost != 0;
     one->match_index = raft_match_index(&core->raft, member, &match) == 0 ? match : 0;
     if (peer != NULL) {
         one->image_bytes = peer->image_bytes;

@@ -41,15 +41,11 @@ static void decode_vote(struct sr_core *core, struct sr_core_peer *peer,
         .disrupt_leader = message->disrupt_leader,
         .pre_vote = message->pre_vote,
     };
-    if (!message->pre_vote) {
-        sr_core_recall_seen(peer, message->term);
-    }
-    if (!sr_core_recall_may_vote(core, message)) {
+    struct sr_log_position last = {message->last_log_term, message->last_log_index};
+    if (!sr_core_rollback_may_elect(core, last)) {
         return;
     }
-    int role = sr_core_election_vote_as_voter(core);
-    sr_core_deliver(core, peer, &vote);
-    sr_core_election_voted(core, role);
+    sr_core_election_vote(core, peer, &vote);
 }
 
 static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
@@ -62,12 +58,8 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
     if (core->raft.state != RAFT_CANDIDATE && sr_core_guarded(core, SR_GUARD_VOTE_RESULT)) {
         return; /* late, as happens after every election */
     }
-    if (!sr_core_recall_may_stand(core)) {
+    if (!sr_core_rollback_may_stand(core)) {
         return;
-    }
-    if (message->vote_granted && !message->pre_vote &&
-        message->term == raft_current_term(&core->raft)) {
-        peer->recall.promised.voted_term = message->term;
     }
     struct raft_message result = {.type = RAFT_REQUEST_VOTE_RESULT};
     result.request_vote_result = (struct raft_request_vote_result){
@@ -88,7 +80,7 @@ static void decode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_refuse_message(core, peer, "timeout now: term or last entry");
         return;
     }
-    if (!sr_core_recall_may_stand(core)) {
+    if (!sr_core_rollback_may_stand(core)) {
         return;
     }
     if (sr_core_sole_voter(core)) {

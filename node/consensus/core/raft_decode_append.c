@@ -190,13 +190,11 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_refuse_message(core, peer, why);
         return;
     }
-    if (!sr_core_recall_may_follow(core, peer, message->term) ||
-        contradiction(core, peer, message)) {
+    if (core->rollback.is_waiting || contradiction(core, peer, message)) {
         return;
     }
     peer->append_term = message->term;
     peer->has_noticed = message->n_entries == 0 && message->leader_commit > core->raft.commit_index;
-    sr_core_recall_seen(peer, message->term);
     if (message->term >= raft_current_term(&core->raft)) {
         core->leader_heard_ms = core->now_ms;
     }
@@ -204,7 +202,6 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
     size_t from = forgotten(core, message);
     if (from == SIZE_MAX) {
         deliver_known(core, peer, message);
-        sr_core_recall_committed(core, message);
         return;
     }
     for (size_t i = 0; i < from; i++) {
@@ -223,7 +220,6 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         deliver_part(core, peer, message, from, to, &reader);
         from = to;
     } while (from < end && !core->failed);
-    sr_core_recall_committed(core, message);
 }
 
 /* @peer may have lost entries that it had acknowledged in this term. libraft takes its answer for a
@@ -234,12 +230,12 @@ static void notice_loss(struct sr_core *core, struct sr_core_peer *peer,
     raft_index match = 0;
     if (message->rejected != 0 && raft_match_index(&core->raft, peer->id, &match) == 0 &&
         message->last_log_index < match) {
-        peer->recall.lost = match;
+        peer->lost = match;
     }
-    if (message->last_log_index < peer->recall.lost) {
+    if (message->last_log_index < peer->lost) {
         sr_core_catch_up_wanted(core, peer);
     } else {
-        peer->recall.lost = 0;
+        peer->lost = 0;
     }
 }
 
@@ -256,7 +252,6 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
         sr_core_refuse_message(core, peer, "result: refused what it has");
         return;
     }
-    sr_core_recall_seen(peer, message->term);
     if (message->term == term && sr_core_leads(core)) {
         peer->answered_ms = core->now_ms;
         if (message->rejected != 0 || message->last_log_index >= peer->sent_last) {
@@ -264,7 +259,7 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
         }
         sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
         if (message->rejected == 0) {
-            sr_core_recall_acknowledged(peer, term, message->last_log_index);
+            sr_core_rollback_note(peer, term, message->last_log_index);
         }
         notice_loss(core, peer, message);
     }

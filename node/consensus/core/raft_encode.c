@@ -13,6 +13,9 @@
  * Otherwise it might be the only one that has the entry after a crash. Its log would be the
  * longest, so it would vote for nobody else. But it would also believe that it must not stand for
  * election itself.
+ *
+ * A learner gets the entry that promotes it only after two voters have stored that entry. The
+ * rollback check asks only the voters, so one with an intact disk must know of each new voter.
  */
 #include "node/consensus/core/internal.h"
 
@@ -97,18 +100,36 @@ static bool votes_in(const struct raft_configuration *conf, uint64_t member)
     return false;
 }
 
+/* Whether two of the previous voters, or the only one, have stored the log up to @index. */
+static bool is_on_two_disks(const struct sr_core *core, uint64_t index)
+{
+    const struct raft_configuration *conf = &core->raft.configuration_committed;
+    unsigned count = 0;
+    for (unsigned i = 0; i < conf->n; i++) {
+        raft_index match = 0;
+        count += conf->servers[i].role == RAFT_VOTER &&
+                 raft_match_index(&core->raft, conf->servers[i].id, &match) == 0 && match >= index;
+    }
+    return count >= 2 || sr_core_voters(conf) < 2 || sr_core_is_committed(core, index);
+}
+
 unsigned sr_core_sendable(const struct sr_core *core, const struct sr_core_peer *peer,
                           const struct raft_append_entries *append)
 {
     const struct raft *raft = &core->raft;
     uint64_t change = raft->configuration_uncommitted_index;
-    bool loses_vote = change != 0 && votes_in(&raft->configuration_committed, peer->id) &&
-                      !votes_in(&raft->configuration, peer->id);
-    if (!loses_vote || append->prev_log_index + append->n_entries < change ||
-        !sr_core_guarded(core, SR_GUARD_LOST_VOTE)) {
+    uint64_t prev = append->prev_log_index;
+    if (change == 0 || prev + append->n_entries < change) {
         return append->n_entries;
     }
-    return append->prev_log_index >= change ? 0 : (unsigned)(change - 1 - append->prev_log_index);
+    bool voted = votes_in(&raft->configuration_committed, peer->id);
+    bool votes = votes_in(&raft->configuration, peer->id);
+    if ((voted && !votes && sr_core_guarded(core, SR_GUARD_LOST_VOTE)) ||
+        (!voted && votes && prev < change && !is_on_two_disks(core, change) &&
+         sr_core_guarded(core, SR_GUARD_PROMOTION))) {
+        return prev >= change ? 0 : (unsigned)(change - 1 - prev);
+    }
+    return append->n_entries;
 }
 
 /* libraft's own entries: without those under way. */

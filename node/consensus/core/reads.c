@@ -183,9 +183,8 @@ void sr_core_reads_told(struct sr_core *core, struct sr_core_peer *peer,
 void sr_core_reads_probed(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__TermProbe *question)
 {
-    if (question->entry == 0 &&
-        !sr_core_recall_may_follow(core, peer, raft_current_term(&core->raft))) {
-        return;
+    if (question->entry == 0 && core->rollback.is_waiting) {
+        return; /* this node may have forgotten a later term */
     }
     Strongroom__TermProbeReply reply = STRONGROOM__TERM_PROBE_REPLY__INIT;
     reply.round = question->round;

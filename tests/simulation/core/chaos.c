@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "lies.h"
+#include "rollbacks.h"
 #include "troubles.h"
 
 static size_t alive_count(const struct sim *sim)
@@ -15,22 +16,13 @@ static size_t alive_count(const struct sim *sim)
     return count;
 }
 
-static void copy_or_set_back(struct sim *sim, struct sim_node *node)
-{
-    if (node->copy.first == 0 || sim_random(sim, 3) == 0) {
-        sim_disk_copy(&node->copy, &node->disk);
-    } else {
-        sim_disk_copy(&node->disk, &node->copy);
-    }
-}
-
 static void crash_or_restart(struct sim *sim, size_t node)
 {
     struct sr_err err;
     if (sim->nodes[node].alive && alive_count(sim) > 1) {
         sim_crash(sim, node);
-        if (sim->forgetful == node + 1) {
-            copy_or_set_back(sim, &sim->nodes[node]);
+        if (sim->rolls_back) {
+            sim_rollbacks_crashed(sim, node);
         }
     } else if (!sim->nodes[node].alive && sim_members_may_start(sim, node) &&
                sim_restart(sim, node, &err) != SR_OK) {
@@ -61,8 +53,8 @@ static void act(struct sim *sim)
         sim_lie(sim, sim->liar - 1);
         return;
     }
-    if (sim->forgetful != 0 && sim_random(sim, 12) == 0) {
-        crash_or_restart(sim, sim->forgetful - 1);
+    if (sim->rolls_back && !alive && sim_random(sim, 3) == 0) {
+        crash_or_restart(sim, a); /* the check needs all voters to be up now and then */
         return;
     }
     if (sim->troubled && sim_random(sim, 8) == 0) {
@@ -124,6 +116,12 @@ static void settle(struct sim *sim)
             sim_crash(sim, sim->liar - 1);
         }
         liar->gone = true;
+        sim_heal(sim);
+        sim_start_members(sim);
+        sim_run(sim, 2 * SR_ROLLBACK_TIMEOUT_MS + 1000, NULL); /* their checks wait for the liar */
+    }
+    if (sim->rolls_back) {
+        sim_rollbacks_settle(sim);
     }
     if (sim->troubled && !sim->churn) {
         sim_check_idle_reads(sim);
@@ -132,14 +130,18 @@ static void settle(struct sim *sim)
 
 void chaos_run(struct sim *sim, unsigned ms)
 {
-    uint64_t end_ns = sim->now_ns + (uint64_t)ms * 1000000;
+    sim->checks_rollback = true;
     sim_start(sim);
-    if (sim->forgetful != 0) {
-        sim_run(sim, 1500, NULL); /* a founder that misses the founding has no vote either */
-    }
-    while (sim->now_ns < end_ns && sim->violation[0] == 0) {
+    for (unsigned spent_ms = 0; spent_ms < ms && sim->violation[0] == 0;) {
         act(sim);
-        sim_run(sim, (unsigned)sim_random(sim, 50), NULL);
+        unsigned pause_ms = (unsigned)sim_random(sim, 50);
+        spent_ms += pause_ms;
+        if (!sim->rolls_back) {
+            sim_run(sim, pause_ms, NULL);
+        } else if (!sim_rollbacks_run(sim, pause_ms)) {
+            sim->is_excused = true;
+            return;
+        }
         check_failures(sim);
     }
     if (sim->violation[0] == 0) {

@@ -51,13 +51,6 @@ static void env_fail(void *arg, const struct sr_err *err)
     node->failure = *err;
 }
 
-static bool env_recalls(void *arg, uint64_t member)
-{
-    (void)arg;
-    (void)member;
-    return true;
-}
-
 int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
 {
     struct sim_node *node = &sim->nodes[at];
@@ -84,17 +77,15 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
         .retention_bytes = sim->retention_bytes,
         .snapshot_bytes = sim->snapshot_bytes,
         .trailing_bytes = sim->trailing_bytes,
-        .recalls = sim->recall_ms != 0,
-        .recall_patience_ms = sim->recall_ms,
+        .rollback_timeout_ms = sim->rollback_timeout_ms,
         .metrics = &node->metrics,
         .env = {.now_ns = env_now,
                 .random = env_random,
                 .send = sim_net_send,
                 .is_up = sim_net_is_up,
-                .recalls = env_recalls,
                 .fail = env_fail,
                 .arg = node},
-        .guards_off = sim->guards_off,
+        .guards_off = sim->guards_off | (sim->checks_rollback ? 0 : SR_GUARD_ROLLBACK),
     };
     sim_disk_env(&options.env);
     sim_state_env(&options.env);
@@ -178,6 +169,7 @@ void sim_init(struct sim *sim, uint64_t seed, size_t count)
         .delay_min_ns = 100000,
         .delay_max_ns = 2000000,
         .election_timeout_ms = 300,
+        .rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS,
         .command_bytes = 16,
     };
     for (size_t i = 0; i < count; i++) {
@@ -405,7 +397,7 @@ bool sim_converged(struct sim *sim)
     return true;
 }
 
-static void start_members(struct sim *sim)
+void sim_start_members(struct sim *sim)
 {
     struct sr_err err;
     for (size_t i = 0; i < sim->count; i++) {
@@ -418,7 +410,7 @@ static void start_members(struct sim *sim)
 
 static bool members_settled(struct sim *sim)
 {
-    start_members(sim); /* those too that became members just now */
+    sim_start_members(sim); /* those too that became members just now */
     sim_members_help_stranded(sim);
     return sim_members_settled(sim);
 }
@@ -426,7 +418,7 @@ static bool members_settled(struct sim *sim)
 void sim_finish(struct sim *sim)
 {
     sim_heal(sim);
-    start_members(sim);
+    sim_start_members(sim);
     if (!sim_run(sim, 30000, sim_has_leader)) {
         sim_violate(sim, "no leader after healing");
         return;

@@ -98,6 +98,14 @@ static int set_vote(void *arg, uint64_t term, uint64_t voted_for, struct sr_err 
     return SR_OK;
 }
 
+static int set_finding(void *arg, const struct sr_rollback_finding *finding, struct sr_err *err)
+{
+    struct sim_node *node = arg;
+    (void)err;
+    node->disk.finding = *finding;
+    return SR_OK;
+}
+
 static void push(struct sr_mail ***end, struct sr_mail *mail)
 {
     mail->next = NULL;
@@ -131,6 +139,7 @@ void sim_disk_env(struct sr_core_env *env)
     env->log_append_now = log_append_now;
     env->get_metadata = get_metadata;
     env->set_vote = set_vote;
+    env->set_finding = set_finding;
     env->log_submit = log_submit;
     env->task_submit = task_submit;
 }
@@ -243,6 +252,7 @@ struct sr_raftlog_state sim_disk_state(const struct sim_disk *disk)
     return (struct sr_raftlog_state){
         .term = disk->term,
         .voted_for = disk->voted_for,
+        .finding = disk->finding,
         .first_index = disk->first,
         .last_index = disk->first + disk->count - 1,
     };

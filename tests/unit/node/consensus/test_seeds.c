@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Many short random lives; the simulation checks its rules as they run. SEEDS and FIRST_SEED
- * change how many, and which.
+ * change how many, and which; ONLY is a pattern for the tests to run; LOGS shows the logs.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +19,9 @@ struct totals {
     uint64_t leaders;
     uint64_t changes;   /* of members */
     uint64_t snapshots; /* adopted */
+    uint64_t rollbacks;
+    uint64_t timeouts; /* of the rollback check */
+    uint64_t excused;  /* lives that ended early */
 };
 
 static uint64_t number_of(const char *name, uint64_t otherwise)
@@ -32,7 +35,10 @@ static void add(struct totals *totals)
     totals->acked += sim.acked;
     totals->reads += sim.reads_done;
     totals->commands += (unsigned)sim.command_count;
+    totals->rollbacks += sim.rollbacks;
+    totals->excused += sim.is_excused;
     for (size_t i = 0; i < sim.count; i++) {
+        totals->timeouts += sr_counter_read(&sim.nodes[i].metrics.rollback_timeouts);
         totals->leaders += sr_counter_read(&sim.nodes[i].metrics.leader_changes);
         totals->snapshots += sim.nodes[i].snapshots_installed;
         totals->changes += sr_counter_read(&sim.nodes[i].metrics.membership_changes);
@@ -58,13 +64,16 @@ static void run_seeds(size_t nodes, uint64_t seeds, void (*prepare)(struct sim *
         sim_close(&sim);
     }
     printf("%llu seeds: %u of %u commands acknowledged, %u reads, %llu changes of leader, "
-           "%llu of members, %llu images\n",
+           "%llu of members, %llu images, %llu rollbacks, %llu timeouts, %llu lives excused\n",
            (unsigned long long)seeds, totals.acked, totals.commands, totals.reads,
            (unsigned long long)totals.leaders, (unsigned long long)totals.changes,
-           (unsigned long long)totals.snapshots);
+           (unsigned long long)totals.snapshots, (unsigned long long)totals.rollbacks,
+           (unsigned long long)totals.timeouts, (unsigned long long)totals.excused);
     assert_true(totals.acked > 20 * seeds); /* a cluster that does nothing breaks no rule */
     assert_true(totals.reads > 10 * seeds);
     assert_true(sim.retention_bytes == 0 || sim.troubled || totals.snapshots > seeds / 4);
+    assert_true(!sim.rolls_back ||
+                (totals.rollbacks > seeds && totals.timeouts > 0 && totals.excused < seeds / 2));
     assert_true(!sim.churn || totals.changes > 2 * seeds);
 }
 
@@ -196,42 +205,50 @@ static void test_one_of_five_lies(void **state)
     run_seeds(5, 30, one_lies);
 }
 
-/* Nobody is away for as long as the others wait. */
-static void with_set_backs(struct sim *s)
+/* The timeouts are those of a real node; in every third life the check never times out. */
+static void with_rollbacks(struct sim *s)
 {
+    s->rolls_back = true;
     s->troubled = s->seed % 2 == 0;
-    s->forgetful = 1 + s->seed % s->count;
-    s->recall_ms = 600000;
+    s->election_timeout_ms = s->seed % 5 < 2 ? 1000 : 300;
+    s->rollback_timeout_ms = s->seed % 3 == 0 ? 0 : SR_ROLLBACK_TIMEOUT_MS;
     s->log_keep_bytes = UINT64_MAX / 2;
 }
 
-static void test_a_disk_is_set_back(void **state)
+static void test_disks_are_rolled_back(void **state)
 {
     (void)state;
-    run_seeds(3, 150, with_set_backs);
-    run_seeds(5, 30, with_set_backs);
+    run_seeds(3, 150, with_rollbacks);
 }
 
-/* These once ended with two leaders in a term, stale reads, or lost entries. */
-static void test_set_backs_that_once_did_harm(void **state)
+static void test_disks_of_five_are_rolled_back(void **state)
 {
     (void)state;
-    static const uint64_t seeds[] = {198, 1634, 1733, 1779, 1803, 2335, 6864};
-    for (size_t i = 0; i < sizeof(seeds) / sizeof(seeds[0]); i++) {
-        sim_init(&sim, seeds[i], 3);
-        with_set_backs(&sim);
-        chaos_run(&sim, 8000);
-        assert_string_equal(sim.violation, "");
-        sim_close(&sim);
+    run_seeds(5, 30, with_rollbacks);
+}
+
+static void churn_with_rollbacks(struct sim *s)
+{
+    with_rollbacks(s);
+    churn(s);
+    if (s->seed % 7 < 3) {
+        churn_short_log(s);
     }
+}
+
+static void test_members_come_and_go_with_rollbacks(void **state)
+{
+    (void)state;
+    run_seeds(7, 40, churn_with_rollbacks);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_three_nodes),
-        cmocka_unit_test(test_a_disk_is_set_back),
-        cmocka_unit_test(test_set_backs_that_once_did_harm),
+        cmocka_unit_test(test_disks_are_rolled_back),
+        cmocka_unit_test(test_disks_of_five_are_rolled_back),
+        cmocka_unit_test(test_members_come_and_go_with_rollbacks),
         cmocka_unit_test(test_five_nodes),
         cmocka_unit_test(test_three_nodes_with_small_memory),
         cmocka_unit_test(test_three_nodes_with_slow_network),
@@ -243,6 +260,7 @@ int main(void)
         cmocka_unit_test(test_one_of_three_lies),
         cmocka_unit_test(test_one_of_five_lies),
     };
-    sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
+    sr_log_init(getenv("LOGS") != NULL ? SR_LOG_INFO : SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
+    cmocka_set_test_filter(getenv("ONLY"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

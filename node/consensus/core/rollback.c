@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The rollback check, which every member runs when it starts (decision 0025; the model is
+ * docs/models/rollback.pml). A member cannot tell whether its disk has lost votes or acknowledged
+ * entries, so it assumes that it has:
+ *
+ *   1. It neither follows nor votes until every other voter has reported its term and log.
+ *   2. It casts no further vote in the highest reported term.
+ *   3. It votes only for a log that is as up to date as the best reported one, the *floor*, until
+ *      its own log is.
+ *
+ * The timeout ends the wait of rule 1, and then that of rule 3. If a member remembers more than
+ * this one has, the rollback is certain. That member's log position is then stored as a *finding*,
+ * a floor that survives timeouts and restarts.
+ */
+#include <inttypes.h>
+
+#include "base/log.h"
+#include "node/consensus/core/internal.h"
+#include "node/consensus/core/raft_decode.h"
+
+#define REPORT_INTERVAL_MS  1000
+#define WARNING_INTERVAL_MS 5000
+
+/* Whether @a is more up to date than @b (Raft thesis, section 3.6.1). */
+static bool is_ahead(struct sr_log_position a, struct sr_log_position b)
+{
+    return a.term > b.term || (a.term == b.term && a.index > b.index);
+}
+
+static struct sr_log_position position_at(const struct sr_core *core, uint64_t index)
+{
+    return (struct sr_log_position){sr_core_term_of(core, index), index};
+}
+
+bool sr_core_rollback_may_elect(const struct sr_core *core, struct sr_log_position last)
+{
+    const struct sr_core_rollback *check = &core->rollback;
+    return !check->is_waiting && !is_ahead(check->floor, last) &&
+           !is_ahead(check->finding.position, last);
+}
+
+bool sr_core_rollback_may_stand(const struct sr_core *core)
+{
+    return sr_core_rollback_may_elect(core, position_at(core, core->log_last));
+}
+
+void sr_core_rollback_note(struct sr_core_peer *peer, uint64_t term, uint64_t index)
+{
+    struct sr_log_position stored = {term, index};
+    if (is_ahead(stored, peer->rollback.stored)) {
+        peer->rollback.stored = stored;
+    }
+}
+
+/* ---- rounds ---- */
+
+/* Lists the members that can be part of a quorum according to this log. Returns their number. */
+static size_t list_voters(const struct sr_core *core, uint64_t ret[SR_CORE_VOTERS_MAX])
+{
+    const struct raft *raft = &core->raft;
+    const struct raft_configuration *both[] = {&raft->configuration,
+                                               &raft->configuration_committed};
+    size_t count = 0;
+    for (size_t k = 0;
+         k < (sr_core_is_committed(core, raft->configuration_uncommitted_index) ? 1 : 2); k++) {
+        for (unsigned i = 0; i < both[k]->n; i++) {
+            if (both[k]->servers[i].role == RAFT_VOTER) {
+                ret[count++] = both[k]->servers[i].id;
+            }
+        }
+    }
+    return count;
+}
+
+/* Only reports that answer the new round count from now on. */
+static void begin_round(struct sr_core *core)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    check->round++;
+    check->is_checking = check->is_waiting = true;
+    check->floor = position_at(core, core->persisted);
+    check->voter_count = list_voters(core, check->voters);
+    for (size_t i = 0; i < core->peer_count; i++) {
+        core->peers[i].rollback.has_reported = false;
+        core->peers[i].rollback.report_ms = 0;
+    }
+}
+
+void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state *found,
+                            uint64_t run)
+{
+    core->rollback = (struct sr_core_rollback){
+        .run = run,
+        .round = run,
+        .start_term = found->term,
+        .start = position_at(core, found->last_index),
+        .since_ms = core->now_ms,
+        .warned_ms = core->now_ms,
+    };
+    if (sr_core_guarded(core, SR_GUARD_ROLLBACK) && !sr_core_sole_voter(core)) {
+        core->rollback.finding = found->finding;
+        begin_round(core);
+    }
+}
+
+/* Returns a voter that has not reported in this round, or 0. */
+static uint64_t find_missing_voter(struct sr_core *core)
+{
+    for (size_t i = 0; i < core->rollback.voter_count; i++) {
+        uint64_t id = core->rollback.voters[i];
+        const struct sr_core_peer *peer = sr_core_peer(core, id);
+        if (id != core->options.self && (peer == NULL || !peer->rollback.has_reported)) {
+            return id;
+        }
+    }
+    return 0;
+}
+
+/* ---- receiving reports ---- */
+
+static void store_finding(struct sr_core *core, uint64_t member, struct sr_log_position position)
+{
+    struct sr_err err;
+    core->rollback.finding = (struct sr_rollback_finding){member, position};
+    if (core->env.set_finding(core->env.arg, &core->rollback.finding, &err) != SR_OK) {
+        sr_err_prefix(&err, "record the result of the rollback check");
+        sr_core_fail(core, &err);
+    }
+}
+
+/* Terms only grow, and acknowledged entries stay during their term. So an intact disk is never
+ * behind what another member remembers from before this start. */
+static bool detect_rollback(struct sr_core *core, const struct sr_core_peer *peer,
+                            const Strongroom__RollbackCheck *report)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    struct sr_log_position stored = {report->stored_term, report->stored_index};
+    if (!is_ahead(stored, (struct sr_log_position){check->start_term, check->start.index})) {
+        return false;
+    }
+    if (!check->is_detected) {
+        check->is_detected = true;
+        sr_count(&core->metrics->set_backs, 1);
+        sr_log(SR_LOG_ERROR, "consensus", "data directory rollback detected",
+               "reported_by=%016" PRIx64 " term=%" PRIu64 " index=%" PRIu64 " own_term=%" PRIu64
+               " own_index=%" PRIu64 " advice=\"an older copy of the directory was restored, or "
+               "the disk lost synced writes; the leader will send the missing entries\"",
+               peer->id, stored.term, stored.index, check->start_term, check->start.index);
+    }
+    return true;
+}
+
+/* A voter that the timeout skipped returns with entries that the cluster has replaced. No member
+ * can tell whether they were acknowledged. */
+static void detect_discarded_entries(struct sr_core *core, const struct sr_core_peer *peer,
+                                     struct sr_log_position last)
+{
+    if (last.term <= core->rollback.timeout_term && is_ahead(last, core->rollback.start) &&
+        last.term < sr_core_term_of(core, core->log_last) &&
+        last.term != sr_core_term_of(core, last.index)) {
+        sr_count(&core->metrics->rollback_conflicts, 1);
+        sr_log(SR_LOG_ERROR, "consensus",
+               "a skipped voter returned with entries that are discarded",
+               "member=%016" PRIx64 " term=%" PRIu64 " last_index=%" PRIu64 " own_index=%" PRIu64
+               " advice=\"if this node's disk was rolled back, they can include acknowledged "
+               "writes\"",
+               peer->id, last.term, last.index, core->rollback.start.index);
+    }
+}
+
+static void take_report(struct sr_core *core, struct sr_core_peer *peer,
+                        const Strongroom__RollbackCheck *report)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    struct sr_log_position last = {report->last_term, report->last_index};
+    bool is_detected = detect_rollback(core, peer, report);
+    detect_discarded_entries(core, peer, last);
+    /* The member of a finding can lower it: it may have lost entries that it had not synced. */
+    if (check->finding.member == peer->id ||
+        (is_detected && is_ahead(last, check->finding.position))) {
+        store_finding(core, peer->id, last);
+    }
+    if (check->is_checking || is_detected) {
+        sr_core_election_abstain(core, report->term > report->stored_term ? report->term
+                                                                          : report->stored_term);
+    }
+    if (check->is_checking && is_ahead(last, check->floor)) {
+        check->floor = last;
+        check->voter_count = report->n_voters;
+        for (size_t i = 0; i < report->n_voters; i++) {
+            check->voters[i] = report->voters[i];
+        }
+    }
+}
+
+void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
+                               const Strongroom__RollbackCheck *report)
+{
+    struct sr_core_peer_rollback *sender = &peer->rollback;
+    uint64_t term_max = raft_current_term(&core->raft) + SR_TERM_JUMP_MAX;
+    if (report->term > term_max || report->stored_term > term_max ||
+        report->last_term > report->term || report->n_voters > SR_CORE_VOTERS_MAX) {
+        sr_core_refuse_message(core, peer, "rollback check: term or voters");
+        return;
+    }
+    if (sender->run != report->run) {
+        sender->run = report->run;
+        sender->stored_before = sender->stored;
+        sender->has_reported = false;
+        /* As the leader, it may have committed an entry that it had not synced, on voters that
+         * reported before they received it. */
+        if (core->rollback.is_checking && !core->rollback.has_timed_out) {
+            begin_round(core);
+        }
+    }
+    if (sender->round != report->round) {
+        sender->round = report->round;
+        sender->report_ms = 0;
+    }
+    sender->is_rolled_back = report->rolled_back;
+    sr_core_rollback_note(peer, report->term, report->applied_index);
+    if (report->your_round == core->rollback.round && !sender->has_reported) {
+        sender->has_reported = true;
+        take_report(core, peer, report);
+    }
+}
+
+/* ---- each iteration of the loop ---- */
+
+static void send_report(struct sr_core *core, struct sr_core_peer *peer)
+{
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    Strongroom__RollbackCheck report = STRONGROOM__ROLLBACK_CHECK__INIT;
+    uint64_t voters[SR_CORE_VOTERS_MAX];
+    report.run = core->rollback.run;
+    report.round = core->rollback.round;
+    report.your_round = peer->rollback.round;
+    report.term = raft_current_term(&core->raft);
+    report.applied_index = core->applies.applied;
+    report.rolled_back = core->rollback.finding.member != 0;
+    report.stored_term = peer->rollback.stored_before.term;
+    report.stored_index = peer->rollback.stored_before.index;
+    if (sr_core_is_voter(core, core->options.self)) { /* only a voter can win an election */
+        report.last_term = sr_core_term_of(core, core->log_last);
+        report.last_index = core->log_last;
+        report.voters = voters;
+        report.n_voters = list_voters(core, voters);
+    }
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_ROLLBACK_CHECK;
+    envelope.rollback_check = &report;
+    if (sr_core_send(core, peer, &envelope, NULL, 0)) {
+        peer->rollback.report_ms = core->now_ms + REPORT_INTERVAL_MS;
+    }
+}
+
+static void time_out(struct sr_core *core)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    sr_count(&core->metrics->rollback_timeouts, 1);
+    sr_log(SR_LOG_ERROR, "consensus", "rollback check timed out; continuing without it",
+           "missing_voter=%016" PRIx64 " advice=\"if this node's disk was rolled back, "
+           "acknowledged writes can be lost: see docs/operations/rollback.md\"",
+           find_missing_voter(core));
+    check->floor = check->is_waiting ? check->floor : (struct sr_log_position){0};
+    check->is_waiting = false;
+    check->has_timed_out = true;
+    check->timeout_term = raft_current_term(&core->raft);
+    check->since_ms = core->now_ms;
+}
+
+static void advance_check(struct sr_core *core)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    uint64_t timeout_ms = core->options.rollback_timeout_ms;
+    /* A member that joins with an empty log knows no voters until one has reported. */
+    if (check->is_waiting && check->voter_count > 0 && find_missing_voter(core) == 0) {
+        check->is_waiting = false;
+        check->since_ms = core->now_ms;
+    }
+    if (core->leader_heard_ms > check->since_ms) {
+        check->since_ms = core->leader_heard_ms;
+    }
+    if (!check->is_waiting && !is_ahead(check->floor, position_at(core, core->persisted))) {
+        check->is_checking = false;
+        check->floor = (struct sr_log_position){0};
+        sr_log(SR_LOG_INFO, "consensus", "rollback check finished", "last_index=%" PRIu64,
+               core->persisted);
+    } else if (timeout_ms != 0 && core->now_ms - check->since_ms >= timeout_ms) {
+        time_out(core);
+    }
+}
+
+static void warn_if_blocked(struct sr_core *core)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    if (core->leader == 0 && core->now_ms - check->warned_ms >= WARNING_INTERVAL_MS) {
+        check->warned_ms = core->now_ms;
+        sr_log(SR_LOG_WARN, "consensus", "rollback check is waiting for other members",
+               "missing_voter=%016" PRIx64 " needs_log_of=%016" PRIx64
+               " advice=\"see docs/operations/rollback.md\"",
+               find_missing_voter(core), check->finding.member);
+    }
+}
+
+void sr_core_rollback_turn(struct sr_core *core)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    if (!sr_core_guarded(core, SR_GUARD_ROLLBACK)) {
+        return;
+    }
+    if (check->is_checking) {
+        advance_check(core);
+    }
+    if (check->finding.member != 0 &&
+        !is_ahead(check->finding.position, position_at(core, core->persisted))) {
+        store_finding(core, 0, (struct sr_log_position){0});
+        sr_log(SR_LOG_WARN, "consensus", "recovered from the data directory rollback",
+               "last_index=%" PRIu64, core->persisted);
+    }
+    if (check->is_checking || check->finding.member != 0) {
+        warn_if_blocked(core);
+    }
+    for (size_t i = 0; i < core->peer_count; i++) {
+        if (core->peers[i].up && core->now_ms >= core->peers[i].rollback.report_ms) {
+            send_report(core, &core->peers[i]);
+        }
+    }
+}
