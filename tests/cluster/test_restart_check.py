@@ -48,7 +48,7 @@ def contents(node):
 
 
 @pytest.mark.parametrize("script, code, reason", [
-    ("rm -rf $PWD", 4, "data/log"),
+    ("rm -rf ../moved; mv $PWD ../moved; rm -rf ../moved", 4, "was removed"),
     ("rm -rf ../moved; mv $PWD ../moved; cp -a ../moved $PWD", 4, "was removed, replaced, or unmounted"),
     ("rm state/data.mdb", 4, "data.mdb was removed"),
     ("printf x | dd of=keyring bs=1 seek=3 conv=notrunc", 4, "keyring was modified"),
