@@ -41,6 +41,9 @@ void watch_progress_compacted(struct service_watches *watches, struct watch_stre
 void service_watches_drain(struct sr_service *service)
 {
     struct service_watches *watches = service->watches;
+    if (service_store_failed(service)) {
+        return;
+    }
     watches->has_news = true;
     service_watches_turn(service);
     for (struct sr_list *at = watches->streams.next; at != &watches->streams; at = at->next) {
