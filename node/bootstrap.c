@@ -24,6 +24,7 @@
 #define CONNECT_MS   3000
 #define PAUSE_MS_MIN 10
 #define PAUSE_MS_MAX 1000
+#define GRACE_MS     5000
 #define REMIND_MS    60000
 #define TEXT_BYTES   2048
 
@@ -38,7 +39,8 @@ struct bootstrap {
     struct sr_bootstrap_port *port;
     struct sr_admin *admin;
     uint64_t reported_ms;
-    pthread_mutex_t mutex;   /* the admin port's thread reads status */
+    uint64_t excluded_ms;  /* from then on, the cluster that it has seen is reported as an error */
+    pthread_mutex_t mutex; /* the admin port's thread reads status */
     char status[TEXT_BYTES]; /* why the node waits */
 };
 
@@ -201,6 +203,9 @@ static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEX
             response->config_id == bootstrap->rules.config_id && response->member_id != member->id;
         reason = is_other ? "another initial member listens at its address"
                           : sr_bootstrap_saw_member(&bootstrap->rules, position, response);
+        if (response->cluster_id != 0 && response->config_id == 0) {
+            bootstrap->excluded_ms = 0; /* a running member would have listed this node */
+        }
     }
     if (reason != NULL) {
         add_missing(missing, member->name, reason);
@@ -229,8 +234,10 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
 {
     struct sr_bootstrap_rules *rules = &bootstrap->rules;
     char missing[TEXT_BYTES] = "";
-    /* Evidence is reported one round late: it may be of a cluster that includes this node. */
-    bool had_evidence = rules->state.cluster_id != 0;
+    /* The cluster may include this node, and its other members may still be starting. */
+    if (rules->state.cluster_id == 0) {
+        bootstrap->excluded_ms = now_ms() + GRACE_MS;
+    }
     int status = persist(bootstrap, err);
     for (size_t i = 0; i < rules->member_count && status == SR_OK; i++) {
         if (i != rules->self && !is_complete(&rules->state)) {
@@ -245,7 +252,7 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
     if (status != SR_OK || is_complete(&rules->state) || *bootstrap->stop) {
         return status;
     }
-    if (had_evidence) {
+    if (rules->state.cluster_id != 0 && now_ms() >= bootstrap->excluded_ms) {
         report_existing_cluster(bootstrap);
     } else if (missing[0] != '\0' && rules->state.cluster_id == 0) {
         report_missing(bootstrap, missing);
