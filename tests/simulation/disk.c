@@ -105,6 +105,9 @@ static bool goes(struct disk *disk)
 static void read_before(int fd, uint8_t *out, size_t size, uint64_t offset)
 {
     char link[64];
+    if (pread(fd, out, size, (off_t)offset) >= 0) {
+        return;
+    }
     snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
     int own = open(link, O_RDONLY | O_CLOEXEC);
     sr_check(own >= 0 && pread(own, out, size, (off_t)offset) >= 0);

@@ -10,7 +10,7 @@ static const unsigned usual[FAULT_COUNT] = {
     [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,      [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
     [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,      [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
     [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4,  [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 5,
-    [FAULT_SET_BACK] = 10, [FAULT_BUSY_LOOP] = 12,
+    [FAULT_SET_BACK] = 10, [FAULT_BUSY_LOOP] = 16,
 };
 
 void faults_init(struct world *world)
@@ -100,7 +100,7 @@ static void stall_loop(struct world *world, struct member *member)
 {
     if (runs(member)) {
         member_loop_stall(&member->api.loops[world_random(world, member->api.loop_count)],
-                          world_skewed(world, 100 * WORLD_MS, 5000 * WORLD_MS));
+                          world_skewed(world, 500 * WORLD_MS, 5000 * WORLD_MS));
     }
 }
 
@@ -201,7 +201,8 @@ static void do_fault(struct world *world, enum fault fault, struct member *membe
         }
         break;
     case FAULT_BUSY_LOOP:
-        stall_loop(world, member);
+        stall_loop(world,
+                   world_chance(world, 4) ? member : &world->members[world->watchers.favorite]);
         break;
     default:
         do_link(world, fault, member->at, world_random(world, world->count));

@@ -66,6 +66,7 @@ struct attempt {
     uint64_t op;     /* 0: none */
     uint64_t origin; /* of its command; 0: it was not proposed */
     uint64_t sequence;
+    size_t user_attempt; /* as in struct rpc_request */
     enum op_state state;
     uint64_t applied_at; /* index */
 };

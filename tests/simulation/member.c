@@ -82,9 +82,6 @@ static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error err
                       member->at + 1, (unsigned long long)read->index,
                       (unsigned long long)sr_store_applied_index(member->store));
     }
-    if (read->origin == USERS_ORIGIN) {
-        users_read_done(member, read, error == SR_API_NONE);
-    }
     sr_origins_answer_read(&member->api.origins, read, error);
 }
 
@@ -360,12 +357,6 @@ void member_propose_own(struct member *member, Strongroom__Command *command)
         command, sr_buf_extend(&proposal->command, strongroom__command__get_packed_size(command)));
     command->actor = NULL;
     member_propose(member, proposal);
-}
-
-void member_read(struct member *member, struct sr_read *read)
-{
-    sr_core_read(member->core, read);
-    sr_core_turn_end(member->core);
 }
 
 void member_move_leader(struct member *member, uint64_t to)

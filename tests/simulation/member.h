@@ -138,7 +138,6 @@ void member_link(struct member *member, uint64_t to, bool up);
 void member_propose(struct member *member, struct sr_proposal *proposal);
 /* Propose @command as the controller does. No client waits for its result. */
 void member_propose_own(struct member *member, Strongroom__Command *command);
-void member_read(struct member *member, struct sr_read *read);
 void member_move_leader(struct member *member, uint64_t to);
 bool member_info(const struct member *member, struct sr_consensus_info *ret); /* false: not alive */
 

@@ -20,15 +20,16 @@ static struct member *member_of(const struct sr_consensus *consensus)
     return service_unconst(consensus);
 }
 
-/* The client's request that @proposal was made for, or NULL. */
-static const struct rpc_request *request_of(struct member_api *api,
-                                            const struct sr_proposal *proposal)
+/* The client's request that waits for @sequence of @origin, if it waits as @kind. Otherwise NULL.
+ */
+static const struct rpc_request *request_of(struct member_api *api, uint64_t origin,
+                                            uint64_t sequence, enum service_kind kind)
 {
     for (size_t i = 0; i < api->loop_count; i++) {
-        if (api->origins.entries[i].origin == proposal->origin) {
+        if (api->origins.entries[i].origin == origin) {
             const struct service_pending *pending =
-                service_pending_find(api->loops[i].service, proposal->sequence);
-            return pending->kind == SERVICE_WRITE ? rpc_request_of(pending->call) : NULL;
+                service_pending_find(api->loops[i].service, sequence);
+            return pending->kind == kind ? rpc_request_of(pending->call) : NULL;
         }
     }
     return NULL;
@@ -38,18 +39,34 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
 {
     struct member *member = member_of(consensus);
     struct history *history = &member->world->history;
-    const struct rpc_request *request = request_of(&member->api, proposal);
-    bool is_op = request != NULL && request->op != 0;
-    history_proposed(history, is_op ? request->attempt : history_attempt(history, 0),
-                     proposal->origin, proposal->sequence);
+    const struct rpc_request *request =
+        request_of(&member->api, proposal->origin, proposal->sequence, SERVICE_WRITE);
+    uint64_t attempt =
+        request != NULL && request->op != 0 ? request->attempt : history_attempt(history, 0);
+    history_proposed(history, attempt, proposal->origin, proposal->sequence);
+    history->attempts[attempt].user_attempt = request != NULL ? request->user_attempt : 0;
     sr_mailbox_post_always(&member->api.proposals, &proposal->mail);
     return true;
+}
+
+/* The planted bugs: @read is answered without the leader. */
+static bool is_answered_locally(struct member *member, const struct sr_read *read)
+{
+    const struct world *world = member->world;
+    enum service_kind kind =
+        world_has_bug(world, WORLD_BUG_HASTY_READ) ? SERVICE_RANGE : SERVICE_REFUSAL;
+    if (world_has_bug(world, WORLD_BUG_HASTY_READ | WORLD_BUG_HASTY_REFUSAL)) {
+        const struct rpc_request *request =
+            request_of(&member->api, read->origin, read->sequence, kind);
+        return request != NULL && request->user_attempt != 0;
+    }
+    return read->renews && world_has_bug(world, WORLD_BUG_LOCAL_RENEWAL);
 }
 
 bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
 {
     struct member *member = member_of(consensus);
-    if (read->renews && world_has_bug(member->world, WORLD_BUG_LOCAL_RENEWAL)) {
+    if (is_answered_locally(member, read)) {
         sr_origins_answer_read(&member->api.origins, read, SR_API_NONE);
         return true;
     }

@@ -239,22 +239,30 @@ static int64_t execute_once(struct world *world, const Strongroom__Command *comm
     return model->revision;
 }
 
-/* A member that does not know yet that authentication is enabled proposes commands without a user.
- * Apply must reject them. */
-static bool lacks_user(const struct world *world, const Strongroom__Command *command)
+/* The position plus 1 of the user's attempt (users.h) that @command is for; 0: none. */
+static size_t user_attempt_of(struct world *world, const Strongroom__Command *command)
 {
-    return world->users.rights.enabled && command->user != NULL && command->user->user[0] == 0;
+    if (command->origin == USERS_ORIGIN) {
+        return command->sequence + 1;
+    }
+    const struct attempt *attempt =
+        command->origin == 0 ? NULL
+                             : history_find(&world->history, command->origin, command->sequence);
+    return attempt == NULL ? 0 : attempt->user_attempt;
 }
 
 void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
 {
     Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
     sr_check(command != NULL);
-    if (command->origin == USERS_ORIGIN) {
-        struct user_attempt *attempt = users_logged(world, command->sequence);
+    size_t user_attempt = user_attempt_of(world, command);
+    /* A member that does not know yet that authentication is enabled names no user. */
+    bool lacks_user = command->user != NULL && command->user->user[0] == 0;
+    if (user_attempt != 0) {
+        struct user_attempt *attempt = users_logged(world, user_attempt - 1, lacks_user);
         attempt->revision =
             attempt->succeeds ? execute_once(world, command, term) : world->model.revision;
-    } else if (!lacks_user(world, command)) {
+    } else if (!lacks_user || !world->users.rights.enabled) {
         execute_once(world, command, term);
     }
     strongroom__command__free_unpacked(command, NULL);

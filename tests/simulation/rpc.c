@@ -45,6 +45,7 @@ struct rpc {
     uint64_t next_ns;
     bool is_blocked; /* the service has rejected a message, and has not resumed the call */
     uint8_t client[1 + sizeof(uint64_t)];
+    char token[USERS_TOKEN_BYTES];
 };
 
 /* ---- Queues ---- */
@@ -268,8 +269,8 @@ void rpc_start(struct world *world, struct rpc **handle, const struct rpc_reques
     *handle = rpc;
     *rpc = (struct rpc){.call = {.operations = &operations,
                                  .path = request->path,
-                                 .actor = SR_ROOT,
-                                 .token = "",
+                                 .actor = request->actor != NULL ? request->actor : SR_ROOT,
+                                 .token = rpc->token,
                                  .deadline_ns = UINT64_MAX,
                                  .has_request_id = request->request_id != 0,
                                  .client = {rpc->client, sizeof(rpc->client)}},
@@ -280,6 +281,7 @@ void rpc_start(struct world *world, struct rpc **handle, const struct rpc_reques
                         .client = {sizeof(uint64_t)}};
     rpc->deadline_ns = request->timeout_ns == 0 ? WORLD_NEVER : world->now_ns + request->timeout_ns;
     rpc->next_ns = rpc->deadline_ns;
+    users_token(request->token, rpc->token);
     sr_put_u64(rpc->call.request_id, request->request_id);
     bool is_anonymous = world_has_bug(world, WORLD_BUG_AUDIT_GAP) && world_chance(world, 50);
     sr_put_u64(rpc->client + 1, is_anonymous ? 0 : request->op);

@@ -25,8 +25,11 @@ struct rpc_request {
     uint64_t request_id; /* 0: none */
     uint64_t op;      /* of the history, or 0; the audit log has it as the certificate's serial */
     uint64_t attempt; /* of that operation */
-    size_t window;    /* responses that may be in transit; 0: any number */
-    uint64_t read_ns; /* the client reads each response up to this much later */
+    size_t user_attempt; /* the position of a user's attempt (users.h) plus 1; 0: none */
+    const char *actor;   /* the common name of the certificate; NULL: root */
+    uint64_t token;      /* as users_token has it; 0: none */
+    size_t window;       /* responses that may be in transit; 0: any number */
+    uint64_t read_ns;    /* the client reads each response up to this much later */
     /* The response of a unary call, which has ended, or one response of a stream. It is freed when
      * the callback returns. */
     void (*on_response)(struct world *world, void *arg, const void *response);

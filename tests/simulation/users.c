@@ -3,8 +3,9 @@
  * A command is judged at its place in the log. What a member decides by itself, after a read index,
  * must have been right at some moment since it was asked.
  *
- * Unlike node/api, a member here proposes whatever a known user asks for. So it is apply alone that
- * has to refuse it.
+ * Reads and half of the writes go through node/api. It rejects most forbidden writes before they
+ * reach the log, so the other half bypasses it and apply alone must reject them. Logins bypass it
+ * too, since passwords are hashed on threads.
  */
 #include "tests/simulation/users.h"
 
@@ -47,7 +48,7 @@ static void misjudged(const struct member *member, const struct call *call, enum
                   (int)error);
 }
 
-struct user_attempt *users_logged(struct world *world, uint64_t sequence)
+struct user_attempt *users_logged(struct world *world, uint64_t sequence, bool lacks_user)
 {
     struct users *users = &world->users;
     sr_check(sequence < users->attempt_count);
@@ -58,6 +59,7 @@ struct user_attempt *users_logged(struct world *world, uint64_t sequence)
     }
     attempt->is_logged = true;
     if (attempt->call.kind < CALL_ENABLE) {
+        attempt->call.user = lacks_user ? RIGHTS_NOBODY : attempt->call.user;
         attempt->succeeds = rights_permit(&users->rights, &attempt->call);
         return attempt;
     }
@@ -135,15 +137,40 @@ void users_outcome(struct member *member, const struct sr_outcome *outcome)
     }
 }
 
-void users_read_done(struct member *member, const struct sr_read *read, bool good)
+/* A decision of node/api, or of apply if the attempt is in the log. */
+static void take_result(struct world *world, struct user *user, enum sr_api_error error)
 {
-    struct user *user = who_waits(member, read->sequence);
-    if (user != NULL) {
-        set(member->world, user, good ? USER_READY : USER_AGAIN, good ? WORLD_MS : THINK_NS);
+    const struct user_attempt *attempt = &world->users.attempts[user->sequence];
+    bool is_right = attempt->is_logged     ? attempt->succeeds == (error == SR_API_NONE)
+                    : error != SR_API_NONE ? user->was_forbidden
+                                           : user->was_permitted && user->call.kind == CALL_READ;
+    if (is_right) {
+        tell(world, user, error);
+    } else {
+        misjudged(user->member, &user->call, error);
     }
 }
 
-/* ---- What a member does ---- */
+static void on_response(struct world *world, void *arg, const void *response)
+{
+    (void)response;
+    take_result(world, arg, SR_API_NONE);
+}
+
+static void on_error(struct world *world, void *arg, enum sr_api_error error, const char *text)
+{
+    struct user *user = arg;
+    if (error == SR_API_PERMISSION_DENIED || error == SR_API_USER_EMPTY ||
+        error == SR_API_INVALID_TOKEN) {
+        take_result(world, user, error);
+    } else if (rpc_is_transient(error)) {
+        set(world, user, user->call.with_id ? USER_AGAIN : USER_IDLE, THINK_NS);
+    } else {
+        world_violate(world, "call %llu fails: %s", (unsigned long long)user->call.number, text);
+    }
+}
+
+/* ---- Attempts ---- */
 
 static uint64_t add_attempt(struct world *world, const struct member *member,
                             const struct call *call)
@@ -170,108 +197,62 @@ static void propose(struct member *member, uint64_t sequence, Strongroom__Caller
     member_propose(member, proposal);
 }
 
-/* As service_identify of node/api. */
-static enum sr_api_error identify(const struct sr_access *access, const struct user *user,
-                                  Strongroom__Caller *ret)
-{
-    const char *name = users_name(user->call.user);
-    bool has_token = user->call.password != 0;
-    if (has_token) {
-        uint8_t token[SR_SESSION_TOKEN_BYTES] = {0};
-        sr_put_u64(token, user->token);
-        const struct sr_user_session *session = sr_access_session(access, token);
-        name = session == NULL ? "" : session->record->user;
-    }
-    const Strongroom__UserRecord *record = sr_access_user(access, name);
-    if (record == NULL) {
-        return has_token ? SR_API_INVALID_TOKEN : SR_API_USER_EMPTY;
-    }
-    ret->user = record->name;
-    ret->since = has_token ? record->since : 0;
-    return SR_API_NONE;
-}
-
-/* The user always has the password that this member knows, which may be an old one. */
-static enum sr_api_error check_password(const struct sr_access *access, struct call *call,
-                                        Strongroom__Caller *ret)
-{
-    const Strongroom__UserRecord *record = sr_access_user(access, users_name(call->user));
-    if (record == NULL) {
-        return SR_API_AUTHENTICATION_FAILED;
-    }
-    call->password = strtoull(record->hash, NULL, 10);
-    ret->user = record->name;
-    ret->since = record->since;
-    return SR_API_NONE;
-}
-
-static enum sr_api_error gate(struct user *user, Strongroom__Caller *ret)
+/* Who the user is by the member's state. False: the member does not know it, or its token. A user
+ * who logs in has the password that this member knows, which may be an old one. */
+static bool identify(struct user *user, Strongroom__Caller *ret)
 {
     struct sr_access *access = user->member->access;
-    Etcdserverpb__RangeRequest range = users_range(user->call.span);
+    bool logs_in = user->call.kind == CALL_LOGIN;
+    bool has_token = !logs_in && user->call.password != 0;
+    uint8_t hash[SR_SESSION_TOKEN_BYTES];
     (void)sr_access_catch_up(access, user->member->store);
-    if (user->call.kind == CALL_LOGIN) {
-        return check_password(access, &user->call, ret);
+    users_token_hash(user->token, hash);
+    const Strongroom__UserRecord *record = sr_access_user(access, users_name(user->call.user));
+    if (record == NULL || !sr_access_record(access)->enabled ||
+        (has_token && sr_access_session(access, hash) == NULL)) {
+        return false;
     }
-    if (!sr_access_record(access)->enabled) {
-        return SR_API_NONE;
-    }
-    enum sr_api_error error = identify(access, user, ret);
-    bool is_denied = error == SR_API_NONE && user->call.kind == CALL_READ &&
-                     !sr_access_permits_range(access, ret->user, &range);
-    return is_denied ? SR_API_PERMISSION_DENIED : error;
+    user->call.password = logs_in ? strtoull(record->hash, NULL, 10) : user->call.password;
+    ret->user = record->name;
+    ret->since = logs_in || has_token ? record->since : 0;
+    return true;
 }
 
-static void wait_for(struct world *world, struct user *user, const struct call *call)
+static void propose_directly(struct world *world, struct user *user)
 {
-    user->sequence = add_attempt(world, user->member, call);
-    user->state = USER_WAITS;
-    user->at_ns = world->now_ns + PATIENCE_NS;
-}
-
-static void propose_for(struct world *world, struct user *user, Strongroom__Caller *caller)
-{
-    struct call call = user->call;
-    if (!sr_access_record(user->member->access)->enabled) {
-        call.user = RIGHTS_NOBODY; /* this member does not ask yet who it is */
+    Strongroom__Caller identity = STRONGROOM__CALLER__INIT;
+    Strongroom__Caller *caller = &identity;
+    if (!identify(user, caller)) {
+        set(world, user, USER_IDLE, THINK_NS);
+        return;
     }
-    if (world_has_bug(world, WORLD_BUG_GATE_ONLY) && call.kind != CALL_LOGIN &&
-        rights_permit(&world->users.rights, &call)) {
-        caller = users_root(world);
-    }
-    if (world_has_bug(world, WORLD_BUG_OLD_PASSWORD) && call.kind != CALL_LOGIN) {
+    if (world_has_bug(world, WORLD_BUG_OLD_PASSWORD) && user->call.kind != CALL_LOGIN) {
         caller->since = 0;
     }
-    wait_for(world, user, &call);
+    if (world_has_bug(world, WORLD_BUG_GATE_ONLY) && user->call.kind != CALL_LOGIN &&
+        rights_permit(&world->users.rights, &user->call)) {
+        caller = users_root(world);
+    }
+    user->sequence = add_attempt(world, user->member, &user->call);
+    user->state = USER_WAITS;
+    user->at_ns = world->now_ns + PATIENCE_NS;
     propose(user->member, user->sequence, caller);
 }
 
-static void ask_for_index(struct world *world, struct user *user)
+static void call_service(struct world *world, struct user *user)
 {
-    struct sr_read *read = sr_zalloc(sizeof(*read));
-    wait_for(world, user, &user->call);
-    read->origin = USERS_ORIGIN;
-    read->sequence = user->sequence;
-    member_read(user->member, read);
-}
-
-/* Reads and refusals count only after a read index. */
-static void serve(struct world *world, struct user *user, bool has_index)
-{
-    Strongroom__Caller caller = STRONGROOM__CALLER__INIT;
-    enum sr_api_error error = gate(user, &caller);
-    if (error == SR_API_NONE && user->call.kind != CALL_READ) {
-        propose_for(world, user, &caller);
-        return;
-    }
-    enum world_bug hasty = error == SR_API_NONE ? WORLD_BUG_HASTY_READ : WORLD_BUG_HASTY_REFUSAL;
-    if (!has_index && !world_has_bug(world, hasty)) {
-        ask_for_index(world, user);
-    } else if (error == SR_API_NONE ? user->was_permitted : user->was_forbidden) {
-        tell(world, user, error);
-    } else {
-        misjudged(user->member, &user->call, error);
-    }
+    user->sequence = add_attempt(world, user->member, &user->call);
+    user->state = USER_WAITS;
+    user->at_ns = WORLD_NEVER;
+    users_start(world, &user->rpc, &user->call,
+                (struct rpc_request){.member = user->member->at,
+                                     .timeout_ns = PATIENCE_NS,
+                                     .user_attempt = user->sequence + 1,
+                                     .actor = users_name(user->call.user),
+                                     .token = user->call.password != 0 ? user->token : 0,
+                                     .on_response = on_response,
+                                     .on_error = on_error,
+                                     .arg = user});
 }
 
 /* ---- What users do ---- */
@@ -290,6 +271,7 @@ static void begin(struct world *world, struct user *user)
     call.with_previous = world_chance(world, 4);
     call.with_id = call.kind != CALL_READ && call.kind != CALL_LOGIN && world_chance(world, 2);
     user->call = call;
+    user->is_direct = call.kind == CALL_LOGIN || (call.kind != CALL_READ && world_chance(world, 2));
     user->has_succeeded = false;
 }
 
@@ -307,15 +289,11 @@ static void send_call(struct world *world, struct user *user)
     if (world_chance(world, 8)) {
         world->users.admin_at_ns = world->now_ns; /* a race */
     }
-    serve(world, user, false);
+    (user->is_direct ? propose_directly : call_service)(world, user);
 }
 
 static void act(struct world *world, struct user *user)
 {
-    if (user->state == USER_READY && is_connected(user) && member_serves(user->member)) {
-        serve(world, user, true);
-        return;
-    }
     if (user->state == USER_IDLE || (user->state == USER_WAITS && !user->call.with_id)) {
         begin(world, user);
     }

@@ -4,21 +4,23 @@
  * permissions. P9: nothing succeeds after the change that took its permission, and nothing is
  * refused that was permitted throughout.
  *
- *   users.c          what users do, what a member does for them, and the rule
+ *   users.c          what users do, and the rule
  *   users_admin.c    what the administrator does
- *   users_command.c  calls as commands
+ *   users_command.c  calls as requests and as commands
  */
 #ifndef SR_TESTS_SIMULATION_USERS_H
 #define SR_TESTS_SIMULATION_USERS_H
 
 #include "storage/state/users.h"
 #include "tests/simulation/rights.h"
+#include "tests/simulation/rpc.h"
 
 struct world;
 struct member;
-struct sr_read;
 
-/* Of their commands and reads. Every member builds their answers, so all of these are checked. */
+#define USERS_TOKEN_BYTES 24
+/* Of commands that bypass node/api. Every member builds their answers, so all of these are checked.
+ */
 #define USERS_ORIGIN UINT64_C(0x05e25)
 
 /* A call on its way; its sequence is its place. */
@@ -31,8 +33,7 @@ struct user_attempt {
 
 enum user_state {
     USER_IDLE,  /* until at_ns, then the next call begins */
-    USER_WAITS, /* for an answer or a read index, until at_ns */
-    USER_READY, /* its member has come to the read index, and goes on at at_ns */
+    USER_WAITS, /* for an answer, until at_ns */
     USER_AGAIN  /* tries once more at at_ns */
 };
 
@@ -40,6 +41,8 @@ struct user {
     enum user_state state;
     uint64_t at_ns;
     struct call call;
+    bool is_direct; /* the call bypasses node/api */
+    struct rpc *rpc;
     bool has_succeeded; /* in an earlier attempt */
     uint64_t sequence;
     struct member *member;
@@ -73,11 +76,9 @@ void users_close(struct users *users);
 uint64_t users_next(const struct world *world);
 void users_step(struct world *world);
 /* Attempt @sequence is the next command of the log. Says whether it succeeds there. */
-struct user_attempt *users_logged(struct world *world, uint64_t sequence);
+struct user_attempt *users_logged(struct world *world, uint64_t sequence, bool lacks_user);
 /* What @member has made of such a command. */
 void users_outcome(struct member *member, const struct sr_outcome *outcome);
-/* @member has come to the index of @read, if @good. */
-void users_read_done(struct member *member, const struct sr_read *read, bool good);
 
 /* users_admin.c */
 struct span users_draw_span(struct world *world);
@@ -87,7 +88,12 @@ struct call users_draw_change(struct world *world);
 /* Who all others are, in lives with users: root, by a certificate. Otherwise NULL. */
 Strongroom__Caller *users_root(const struct world *world);
 char *users_name(size_t user);
-Etcdserverpb__RangeRequest users_range(struct span span);
+/* The text of token @number; empty for 0. */
+void users_token(uint64_t number, char ret[USERS_TOKEN_BYTES]);
+void users_token_hash(uint64_t number, uint8_t ret[SR_SESSION_TOKEN_BYTES]);
+/* Send a user's @call to node/api. @request has all fields but path, message, response, and ID. */
+void users_start(struct world *world, struct rpc **handle, const struct call *call,
+                 struct rpc_request request);
 void users_pack(const struct call *call, Strongroom__Caller *caller, uint64_t sequence,
                 uint64_t wall_ms, struct sr_buf *ret);
 

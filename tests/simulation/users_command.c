@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Calls of users and of the administrator as packed commands. Apply does not look into the hash of
- * a password or a token, so numbers stand for them.
+ * Builds the calls of users and of the administrator, as requests or as packed commands. Numbers
+ * stand for tokens and for the hashes of passwords.
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "node/cluster/token.h"
 #include "proto/command.h"
 #include "tests/simulation/world.h"
 
@@ -15,7 +17,8 @@ struct draft {
     const struct call *call;
     struct sr_arena arena;
     char password[24];
-    uint8_t number[SR_SESSION_TOKEN_BYTES];
+    uint8_t number[sizeof(uint64_t)];
+    uint8_t token_hash[SR_SESSION_TOKEN_BYTES];
 };
 
 #define MAKE(draft, type) make(draft, &type##__descriptor)
@@ -55,6 +58,18 @@ Strongroom__Caller *users_root(const struct world *world)
     return world->options.users ? &root : NULL;
 }
 
+void users_token(uint64_t number, char ret[USERS_TOKEN_BYTES])
+{
+    snprintf(ret, USERS_TOKEN_BYTES, "%.0llu", (unsigned long long)number);
+}
+
+void users_token_hash(uint64_t number, uint8_t ret[SR_SESSION_TOKEN_BYTES])
+{
+    char token[USERS_TOKEN_BYTES];
+    users_token(number, token);
+    sr_token_hash(token, strlen(token), ret);
+}
+
 static ProtobufCBinaryData key_of(unsigned key)
 {
     static uint8_t names[RIGHTS_KEYS + 1][3] = {"u0", "u1", "u2", "u3", "u4"};
@@ -68,11 +83,11 @@ static ProtobufCBinaryData end_of(struct span span)
 
 /* ---- Keys ---- */
 
-Etcdserverpb__RangeRequest users_range(struct span span)
+static Etcdserverpb__RangeRequest *range_of(struct draft *draft)
 {
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = key_of(span.from);
-    request.range_end = end_of(span);
+    Etcdserverpb__RangeRequest *request = MAKE(draft, etcdserverpb__range_request);
+    request->key = key_of(draft->call->span.from);
+    request->range_end = end_of(draft->call->span);
     return request;
 }
 
@@ -223,7 +238,9 @@ static Strongroom__AuthChange *change_of(struct draft *draft, const Strongroom__
         change->login = MAKE(draft, strongroom__login);
         change->login->user = caller->user;
         change->login->since = caller->since;
-        change->login->token_sha256 = (ProtobufCBinaryData){sizeof(draft->number), draft->number};
+        users_token_hash(draft->call->number, draft->token_hash);
+        change->login->token_sha256 =
+            (ProtobufCBinaryData){sizeof(draft->token_hash), draft->token_hash};
     } else if (draft->call->kind == CALL_ENABLE) {
         change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE;
         change->enable = MAKE(draft, etcdserverpb__auth_enable_request);
@@ -255,16 +272,56 @@ static void set_operation(struct draft *draft, Strongroom__Command *command)
     }
 }
 
+static void draft_init(struct draft *draft, const struct call *call)
+{
+    *draft = (struct draft){.call = call};
+    sr_arena_init(&draft->arena, (size_t)1024 * 1024);
+    snprintf(draft->password, sizeof(draft->password), "%llu", (unsigned long long)call->number);
+    sr_put_u64(draft->number, call->number);
+}
+
+/* No other client has it. */
+static uint64_t request_id_of(const struct call *call)
+{
+    return call->with_id ? USERS_ORIGIN << 32 | call->number : 0;
+}
+
+void users_start(struct world *world, struct rpc **handle, const struct call *call,
+                 struct rpc_request request)
+{
+    struct draft draft;
+    draft_init(&draft, call);
+    if (call->kind == CALL_READ) {
+        request.path = "/etcdserverpb.KV/Range";
+        request.message = &range_of(&draft)->base;
+        request.response = &etcdserverpb__range_response__descriptor;
+    } else if (call->kind == CALL_PUT) {
+        request.path = "/etcdserverpb.KV/Put";
+        request.message = &put_op(&draft, call->span.from, call->with_previous)->request_put->base;
+        request.response = &etcdserverpb__put_response__descriptor;
+    } else if (call->kind == CALL_DELETE) {
+        request.path = "/etcdserverpb.KV/DeleteRange";
+        request.message = &delete_op(&draft)->request_delete_range->base;
+        request.response = &etcdserverpb__delete_range_response__descriptor;
+    } else {
+        sr_check(call->kind == CALL_NESTED);
+        request.path = "/etcdserverpb.KV/Txn";
+        request.message = &outer_txn(&draft)->base;
+        request.response = &etcdserverpb__txn_response__descriptor;
+    }
+    request.request_id = request_id_of(call);
+    rpc_start(world, handle, &request);
+    sr_arena_close(&draft.arena);
+}
+
 void users_pack(const struct call *call, Strongroom__Caller *caller, uint64_t sequence,
                 uint64_t wall_ms, struct sr_buf *ret)
 {
-    struct draft draft = {.call = call};
+    struct draft draft;
     uint8_t id[SR_REQUEST_ID_BYTES] = {0};
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    sr_arena_init(&draft.arena, (size_t)1024 * 1024);
-    snprintf(draft.password, sizeof(draft.password), "%llu", (unsigned long long)call->number);
-    sr_put_u64(draft.number, call->number);
-    sr_put_u64(id, USERS_ORIGIN << 32 | call->number); /* no other client has it */
+    draft_init(&draft, call);
+    sr_put_u64(id, request_id_of(call));
     command.origin = USERS_ORIGIN;
     command.sequence = sequence;
     command.user = caller;

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
@@ -305,6 +306,8 @@ static void summarise(const struct world *world, struct world_summary *ret)
 bool world_run(const struct world_options *options, struct world_summary *ret)
 {
     struct world *world = sr_zalloc(sizeof(*world));
+    (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0,
+                0); /* clearing huge pages for tiny memtables is slow */
     open_world(world, options);
     world_run_until(world, options->ms, NULL);
     if (!world_is_broken(world)) {
