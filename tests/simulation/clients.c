@@ -102,7 +102,9 @@ static enum op_kind draw_kind(struct world *world)
         OP_CAS,  OP_PAIR, OP_PAIR, OP_COUNT, OP_COUNT,  OP_COUNT,  OP_READ,
         OP_READ, OP_READ, OP_READ, OP_READ,  OP_SERIAL, OP_SERIAL,
     };
-    if (world_chance(world, world->clients.compact_every)) {
+    /* Compactions are aimed at stalled client loops, to overtake their watchers. */
+    bool is_stalled = world->now_ns < world->faults.stalled_until_ns;
+    if (world_chance(world, is_stalled ? 4 : world->clients.compact_every)) {
         return OP_COMPACT;
     }
     return kinds[world_random(world, sizeof(kinds) / sizeof(kinds[0]))];
@@ -134,7 +136,7 @@ static void begin(struct world *world, struct client *client, enum op_kind kind)
     client->with_id = op->kind == OP_COUNT || (op->kind < OP_READ && world_chance(world, 3));
     op->value_bytes = world_random(world, world->clients.value_bytes);
     if (op->kind == OP_COMPACT || (op->kind == OP_SERIAL && world_chance(world, 2))) {
-        int64_t back = (int64_t)world_skewed(world, 0, 40);
+        int64_t back = (int64_t)world_skewed(world, 0, op->kind == OP_COMPACT ? 10 : 50);
         op->at_revision = client->revision_seen > back ? client->revision_seen - back : 1;
     }
     world_trace(world, "client %zu: operation %llu of kind %d on %s", op->client,

@@ -6,11 +6,11 @@
 #define AIM_PAUSE_NS (2000 * WORLD_MS)
 
 static const unsigned usual[FAULT_COUNT] = {
-    [FAULT_KILL] = 6,      [FAULT_POWER] = 5,      [FAULT_POWER_MID] = 8,  [FAULT_BLACKOUT] = 1,
-    [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,      [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
-    [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,      [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
-    [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4,  [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 5,
-    [FAULT_SET_BACK] = 10, [FAULT_BUSY_LOOP] = 16,
+    [FAULT_KILL] = 6,      [FAULT_POWER] = 5,     [FAULT_POWER_MID] = 8,  [FAULT_BLACKOUT] = 1,
+    [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,     [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
+    [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,     [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
+    [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4, [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 5,
+    [FAULT_SET_BACK] = 10,
 };
 
 void faults_init(struct world *world)
@@ -25,6 +25,7 @@ void faults_init(struct world *world)
         faults->aim_odds[i] = (unsigned)world_random(world, 4) * (i == STEP_LEASE_EXPIRY ? 4 : 2);
     }
     faults->aim_odds[STEP_TRANSFER] /= 2; /* transfers are rare */
+    faults->stall_at_ns = world_chance(world, 2) ? world->now_ns + 3000 * WORLD_MS : WORLD_NEVER;
     faults->every_ns = world_skewed(world, 300 * WORLD_MS, 5000 * WORLD_MS);
     faults->at_ns = world->now_ns + 1000 * WORLD_MS + world_random(world, 5000 * WORLD_MS);
     for (size_t i = 0; i < world->count; i++) {
@@ -96,12 +97,18 @@ static void roll_back(struct world *world, struct member *member)
     }
 }
 
-static void stall_loop(struct world *world, struct member *member)
+/* Mostly where the watchers are. */
+static void stall_loop(struct world *world)
 {
+    struct member *member =
+        &world
+             ->members[world_chance(world, 4) ? world_any_member(world) : world->watchers.favorite];
+    uint64_t ns = 1000 * WORLD_MS + world_random(world, 3000 * WORLD_MS);
     if (runs(member)) {
-        member_loop_stall(&member->api.loops[world_random(world, member->api.loop_count)],
-                          world_skewed(world, 500 * WORLD_MS, 5000 * WORLD_MS));
+        member_loop_stall(&member->api.loops[world_random(world, member->api.loop_count)], ns);
     }
+    world->faults.stalled_until_ns = world->now_ns + ns;
+    world->faults.stall_at_ns = world->now_ns + ns + world_random(world, 2000 * WORLD_MS);
 }
 
 static void move_leader(struct world *world, struct member *to)
@@ -200,10 +207,6 @@ static void do_fault(struct world *world, enum fault fault, struct member *membe
             roll_back(world, &world->members[world->forgetful]);
         }
         break;
-    case FAULT_BUSY_LOOP:
-        stall_loop(world,
-                   world_chance(world, 4) ? member : &world->members[world->watchers.favorite]);
-        break;
     default:
         do_link(world, fault, member->at, world_random(world, world->count));
         break;
@@ -275,6 +278,7 @@ uint64_t faults_next(const struct world *world)
 {
     uint64_t next = world->faults.on ? world->faults.at_ns : WORLD_NEVER;
     world_earlier(&next, world->faults.aim_at_ns);
+    world_earlier(&next, world->faults.stall_at_ns);
     for (size_t i = 0; i < world->count; i++) {
         world_earlier(&next, world->faults.resume_at_ns[i]);
     }
@@ -288,6 +292,9 @@ void faults_step(struct world *world)
         if (faults->resume_at_ns[i] <= world->now_ns) {
             resume(world, i);
         }
+    }
+    if (faults->stall_at_ns <= world->now_ns) {
+        stall_loop(world);
     }
     if (faults->aim_at_ns <= world->now_ns) {
         strike_aimed(world);
@@ -303,6 +310,7 @@ void faults_end(struct world *world)
 {
     world->faults.on = false;
     world->faults.aim_at_ns = WORLD_NEVER;
+    world->faults.stall_at_ns = WORLD_NEVER;
     network_heal(world);
     for (size_t i = 0; i < world->count; i++) {
         struct member *member = &world->members[i];

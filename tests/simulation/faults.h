@@ -30,8 +30,7 @@ enum fault {
     FAULT_FULL_DISK,  /* or space again */
     FAULT_DISK_ERROR, /* the next sync fails: the node stops */
     FAULT_MOVE_LEADER,
-    FAULT_SET_BACK,  /* one member's directory is copied; if it was, it dies and gets the copy */
-    FAULT_BUSY_LOOP, /* a client loop does not run for a while, but the other threads do */
+    FAULT_SET_BACK, /* one member's directory is copied; if it was, it dies and gets the copy */
     FAULT_COUNT
 };
 
@@ -54,6 +53,9 @@ struct faults {
     uint64_t at_ns;
     uint64_t resume_at_ns[8]; /* by member; UINT64_MAX: it is not paused */
     uint64_t count;
+    /* Stalls of client loops. They leave the cluster available, so they have their own pace. */
+    uint64_t stall_at_ns; /* UINT64_MAX: not in this life */
+    uint64_t stalled_until_ns;
     /* Aimed faults. */
     unsigned aim_odds[STEP_COUNT]; /* one of so many steps gets a fault; 0: none does */
     uint64_t aim_at_ns;            /* UINT64_MAX: none is pending */

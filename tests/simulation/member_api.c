@@ -76,7 +76,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
 
 void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus_info *ret_info)
 {
-    member_hooks_preempt();
+    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
     sr_core_info(member_of(consensus)->core, ret_info);
 }
 
@@ -137,9 +137,20 @@ void member_loop_stall(struct member_loop *loop, uint64_t ns)
 {
     struct world *world = loop->member->world;
     world_trace(world, "member %zu: a client loop stalls", loop->member->at + 1);
+    loop->stalled_at = sr_store_revision(loop->member->store);
     loop->busy_until_ns = world->now_ns + ns;
-    loop->run_at_ns = loop->busy_until_ns + world_random(world, ns);
+    loop->run_at_ns = loop->busy_until_ns + world_random(world, 500 * WORLD_MS);
     loop->tick_at_ns = loop->run_at_ns;
+}
+
+void member_api_flushed(struct member *member)
+{
+    for (size_t i = 0; i < member->api.loop_count; i++) {
+        struct member_loop *loop = &member->api.loops[i];
+        if (sr_store_compact_revision(member->store) > loop->stalled_at + 1) {
+            world_earlier(&loop->busy_until_ns, member->world->now_ns);
+        }
+    }
 }
 
 void member_api_race(struct member *member)
@@ -166,6 +177,7 @@ static void iterate(struct member_loop *loop, bool all_messages)
 {
     struct world *world = loop->member->world;
     loop->run_at_ns = WORLD_NEVER;
+    world_earlier(&loop->tick_at_ns, world->now_ns + TICK_NS); /* a stall may have ended early */
     /* Some iterations are slow, so that the services reach their time limits. */
     loop->work_ns = world_chance(world, 16) ? world_random(world, 3 * WORLD_MS) : 0;
     member_hooks_enter(loop);

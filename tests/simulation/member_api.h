@@ -10,7 +10,8 @@
 
 #include "node/api/api.h"
 
-#define MEMBER_LOOPS_MAX 2
+#define MEMBER_LOOPS_MAX    2
+#define MEMBER_PREEMPT_ODDS 6
 
 struct member;
 struct world;
@@ -23,6 +24,7 @@ struct member_loop {
     uint64_t run_at_ns; /* of the next iteration; WORLD_NEVER: it sleeps */
     uint64_t tick_at_ns;
     uint64_t busy_until_ns; /* no iteration starts earlier */
+    int64_t stalled_at;     /* the revision of the store when the stall began */
     uint64_t clock_ns;      /* the last reading, by the member's clock */
     uint64_t work_ns;       /* passes between two readings in this iteration */
 };
@@ -54,7 +56,9 @@ void member_api_resume(struct member *member);
 void member_api_race(struct member *member);
 /* Schedule an iteration. */
 void member_loop_wake(struct member_loop *loop);
-/* Keep the loop from running for @ns, while the other threads continue. */
+/* The store has flushed. That ends the stall of a loop that a compaction has overtaken. */
+void member_api_flushed(struct member *member);
+/* Keep the loop from running for about @ns, while the other threads continue. */
 void member_loop_stall(struct member_loop *loop, uint64_t ns);
 
 /* ---- member_hooks.c ---- */
@@ -63,7 +67,7 @@ void member_loop_stall(struct member_loop *loop, uint64_t ns);
 void member_hooks_set_world(struct world *world);
 /* The code that follows runs on @loop. NULL: on no client loop. */
 void member_hooks_enter(struct member_loop *loop);
-/* Let the storage threads run now, perhaps, if a client loop is running. */
-void member_hooks_preempt(void);
+/* If a client loop is running, let the storage threads run now, once in @odds calls. */
+void member_hooks_preempt(unsigned odds);
 
 #endif

@@ -61,35 +61,35 @@ WRAP(void, sr_random_bytes, (void *out, size_t size))
 
 /* ---- Preemption ---- */
 
-void member_hooks_preempt(void)
+void member_hooks_preempt(unsigned odds)
 {
     struct member_loop *loop = current_loop;
     if (loop != NULL && member_serves(loop->member)) {
         current_loop = NULL;
-        member_state_preempt(loop->member);
+        member_state_preempt(loop->member, odds);
         current_loop = loop;
     }
 }
 
 WRAP(int, sr_view_open, (struct sr_store * store, struct sr_view **ret, struct sr_err *err))
 {
-    member_hooks_preempt();
+    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
     int status = __real_sr_view_open(store, ret, err);
-    member_hooks_preempt();
+    member_hooks_preempt(2); /* a view is used for long, so it is the most likely to be outdated */
     return status;
 }
 
 WRAP(int64_t, sr_store_revision, (const struct sr_store *store))
 {
-    member_hooks_preempt();
+    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
     int64_t revision = __real_sr_store_revision(store);
-    member_hooks_preempt();
+    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
     return revision;
 }
 
 WRAP(bool, sr_lease_find, (const struct sr_store *store, int64_t id, struct sr_lease *ret))
 {
-    member_hooks_preempt();
+    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
     return __real_sr_lease_find(store, id, ret);
 }
 

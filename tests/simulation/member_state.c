@@ -233,15 +233,16 @@ void member_state_apply(struct member *member)
 }
 
 /* The core learns of the progress at apply_at_ns, as it would by mail. */
-void member_state_preempt(struct member *member)
+void member_state_preempt(struct member *member, unsigned odds)
 {
     struct world *world = member->world;
-    if (member->apply_at_ns != WORLD_NEVER && member->entries != NULL && world_chance(world, 4)) {
+    if (member->apply_at_ns != WORLD_NEVER && member->entries != NULL &&
+        world_chance(world, odds)) {
         world_trace(world, "member %zu preempts a client loop", member->at + 1);
         world->preemptions++;
         apply_some(member, 1 + world_random(world, member->entry_count));
     }
-    if (member->flush_at_ns != WORLD_NEVER && !member->failed && world_chance(world, 16)) {
+    if (member->flush_at_ns != WORLD_NEVER && !member->failed && world_chance(world, 4 * odds)) {
         member_state_flush(member);
     }
 }
@@ -264,6 +265,7 @@ void member_state_flush(struct member *member)
     }
     world_trace(member->world, "member %zu flushes to %llu", member->at + 1,
                 (unsigned long long)sr_store_durable_index(member->store));
+    member_api_flushed(member);
     if (sr_store_compaction_pending(member->store)) {
         member->flush_at_ns = member->world->now_ns + WORLD_MS;
     }

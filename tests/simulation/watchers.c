@@ -178,7 +178,8 @@ static void begin_any(struct world *world, struct watcher *watcher)
     int64_t revisions[] = {0,
                            model->revision + 1,
                            model->revision + 2 + some % 5,
-                           model->revision + 2 + 4 * some,
+                           model->revision + 2 + some,
+                           model->revision + 200 + some,
                            model->revision > some ? model->revision - some : 1,
                            model->compacted > 1 ? model->compacted - 1 + some % 3 : 1};
     int64_t revision = revisions[world_random(world, sizeof(revisions) / sizeof(revisions[0]))];
