@@ -95,7 +95,7 @@ static void lost(struct world *world, struct client *client)
 
 /* ---- the beginning ---- */
 
-static enum op_kind draw_kind(struct world *world)
+static enum op_kind draw_kind(struct world *world, const struct client *client)
 {
     static const enum op_kind kinds[] = {
         OP_PUT,  OP_PUT,  OP_PUT,  OP_PUT,   OP_DELETE, OP_CAS,    OP_CAS,
@@ -106,6 +106,9 @@ static enum op_kind draw_kind(struct world *world)
     bool is_stalled = world->now_ns < world->faults.stalled_until_ns;
     if (world_chance(world, is_stalled ? 4 : world->clients.compact_every)) {
         return OP_COMPACT;
+    }
+    if (client->used_id != 0 && world_chance(world, 50)) {
+        return OP_REUSE;
     }
     return kinds[world_random(world, sizeof(kinds) / sizeof(kinds[0]))];
 }
@@ -133,7 +136,8 @@ static void begin(struct world *world, struct client *client, enum op_kind kind)
     op->client = at_of(world, client);
     op->invoked_ns = world->now_ns;
     op->expected = op->kind == OP_CAS ? client->seen[op->key] : 0;
-    client->with_id = op->kind == OP_COUNT || (op->kind < OP_READ && world_chance(world, 3));
+    client->with_id = op->kind == OP_COUNT || op->kind == OP_REUSE ||
+                      (op->kind < OP_READ && world_chance(world, 3));
     op->value_bytes = world_random(world, world->clients.value_bytes);
     if (op->kind == OP_COMPACT || (op->kind == OP_SERIAL && world_chance(world, 2))) {
         int64_t back = (int64_t)world_skewed(world, 0, op->kind == OP_COMPACT ? 10 : 50);
@@ -153,9 +157,15 @@ static void on_response(struct world *world, void *arg, const void *response)
 {
     struct client *client = arg;
     struct op *op = op_of(world, client);
-    if (!request_take_response(op, response)) {
+    if (op->kind == OP_REUSE) {
+        world_violate(world, "P3: operation %llu is acknowledged under the request ID of another",
+                      (unsigned long long)op->number);
+    } else if (!request_take_response(op, response)) {
         world_violate(world, "operation %llu is answered as another kind of operation would be",
                       (unsigned long long)op->number);
+    }
+    if (client->with_id && (op->kind == OP_PUT || op->kind == OP_COUNT)) { /* IDs are per method */
+        client->used_id = op->number;
     }
     if (op->revision > client->revision_seen) {
         client->revision_seen = op->revision;
@@ -172,7 +182,8 @@ static void on_error(struct world *world, void *arg, enum sr_api_error error, co
     const struct op *op = op_of(world, client);
     bool is_out_of_range = error == SR_API_COMPACTED || error == SR_API_FUTURE_REVISION;
     bool awaits_audit = op->kind >= OP_READ && strstr(text, "the audit has not begun") != NULL;
-    if (is_out_of_range && op->at_revision != 0) {
+    if ((is_out_of_range && op->at_revision != 0) ||
+        (error == SR_API_REQUEST_ID_REUSED && op->kind == OP_REUSE)) {
         finish(world, client, OP_NEVER);
     } else if (rpc_is_outcome_unknown(error)) {
         lost(world, client);
@@ -191,15 +202,17 @@ static void on_error(struct world *world, void *arg, enum sr_api_error error, co
 
 static void attempt(struct world *world, struct client *client)
 {
+    const struct op *op = op_of(world, client);
+    uint64_t request_id = op->kind == OP_REUSE ? client->used_id : op->number;
     client->attempt = history_attempt(&world->history, client->op);
     set(client, CLIENT_WAITS, WORLD_NEVER);
     /* Some deadlines pass during a commit, and some after the member's own request timeout. */
     uint64_t longest_ns = world_chance(world, 20) ? 50 * WORLD_MS : 12000 * WORLD_MS;
     request_start(
-        world, &client->call, op_of(world, client),
+        world, &client->call, op,
         (struct rpc_request){.member = client->member,
                              .timeout_ns = world_skewed(world, longest_ns / 20, longest_ns),
-                             .request_id = client->with_id ? client->op : 0,
+                             .request_id = client->with_id ? request_id : 0,
                              .op = client->op,
                              .attempt = client->attempt,
                              .on_response = on_response,
@@ -239,7 +252,7 @@ static void act(struct world *world, struct client *client)
     if (client->state == CLIENT_AGAIN) {
         attempt(world, client);
     } else if (!world->clients.leaving) {
-        begin(world, client, draw_kind(world));
+        begin(world, client, draw_kind(world, client));
     }
 }
 

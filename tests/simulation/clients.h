@@ -30,6 +30,7 @@ struct client {
     struct rpc *call;
     uint64_t op; /* its number */
     bool with_id;
+    uint64_t used_id; /* the request ID of its last acknowledged put that had one */
     uint64_t attempt;
     int64_t seen[HISTORY_KEYS]; /* the mod revision of each key, for compare-and-swap */
     int64_t revision_seen;

@@ -148,6 +148,7 @@ void request_start(struct world *world, struct rpc **handle, const struct op *op
     switch (op->kind) {
     case OP_PUT:
     case OP_COUNT:
+    case OP_REUSE:
         start_put(&draft, op, value);
         break;
     case OP_DELETE:
