@@ -175,7 +175,7 @@ void member_state_env(struct sr_core_env *env);
 void member_state_reset(struct member *member);
 void member_state_apply(struct member *member);
 /* A client loop is running: perhaps apply entries or flush now, as the other threads may. */
-void member_state_preempt(struct member *member, unsigned odds);
+void member_state_preempt(struct member *member);
 void member_state_freeze(struct member *member);
 void member_state_flush(struct member *member);
 void member_state_flush_all(struct member *member);

@@ -76,7 +76,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
 
 void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus_info *ret_info)
 {
-    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
+    member_hooks_preempt(PREEMPT_AT_READS);
     sr_core_info(member_of(consensus)->core, ret_info);
 }
 
@@ -139,7 +139,7 @@ void member_loop_stall(struct member_loop *loop, uint64_t ns)
     world_trace(world, "member %zu: a client loop stalls", loop->member->at + 1);
     loop->stalled_at = sr_store_revision(loop->member->store);
     loop->busy_until_ns = world->now_ns + ns;
-    loop->run_at_ns = loop->busy_until_ns + world_random(world, 500 * WORLD_MS);
+    loop->run_at_ns = loop->busy_until_ns + 1000 * WORLD_MS;
     loop->tick_at_ns = loop->run_at_ns;
 }
 
@@ -158,9 +158,15 @@ void member_api_race(struct member *member)
     struct world *world = member->world;
     for (size_t i = 0; i < member->api.loop_count; i++) {
         struct member_loop *loop = &member->api.loops[i];
-        if (loop->run_at_ns != WORLD_NEVER && loop->busy_until_ns <= world->now_ns) {
-            world_earlier(&loop->run_at_ns, member->apply_at_ns);
+        if (loop->run_at_ns == WORLD_NEVER || loop->busy_until_ns > world->now_ns) {
+            continue;
         }
+        if (loop->busy_until_ns != 0) { /* the stall ends when more entries have accumulated */
+            loop->busy_until_ns = 0;
+            member->apply_at_ns += world_random(world, 500 * WORLD_MS);
+            loop->run_at_ns = loop->tick_at_ns = member->apply_at_ns;
+        }
+        world_earlier(&loop->run_at_ns, member->apply_at_ns);
     }
 }
 
@@ -177,12 +183,21 @@ static void iterate(struct member_loop *loop, bool all_messages)
 {
     struct world *world = loop->member->world;
     loop->run_at_ns = WORLD_NEVER;
-    world_earlier(&loop->tick_at_ns, world->now_ns + TICK_NS); /* a stall may have ended early */
+    loop->busy_until_ns = 0;
     /* Some iterations are slow, so that the services reach their time limits. */
     loop->work_ns = world_chance(world, 16) ? world_random(world, 3 * WORLD_MS) : 0;
+    loop->preemption = world_chance(world, 2)
+                           ? PREEMPT_AFTER_VIEW
+                           : (enum preemption)world_random(world, PREEMPT_AFTER_VIEW);
+    bool is_mail_first = world_chance(world, 2);
     member_hooks_enter(loop);
+    if (is_mail_first) {
+        (void)deliver_mail(loop);
+    }
     rpcs_serve(loop, all_messages);
-    (void)deliver_mail(loop);
+    if (!is_mail_first) {
+        (void)deliver_mail(loop);
+    }
     loop->handler.on_kick(loop->handler.arg);
     if (loop->tick_at_ns <= world->now_ns) {
         loop->tick_at_ns = world->now_ns + TICK_NS;

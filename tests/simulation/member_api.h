@@ -10,11 +10,18 @@
 
 #include "node/api/api.h"
 
-#define MEMBER_LOOPS_MAX    2
-#define MEMBER_PREEMPT_ODDS 6
+#define MEMBER_LOOPS_MAX 2
 
 struct member;
 struct world;
+
+/* Where the storage threads may run in an iteration. It has only one kind of point: otherwise the
+ * first points would leave nothing to apply at the later ones. */
+enum preemption {
+    PREEMPT_AT_READS, /* of the revision, a lease, or the consensus state */
+    PREEMPT_BEFORE_VIEW,
+    PREEMPT_AFTER_VIEW
+};
 
 struct member_loop {
     struct member *member;
@@ -23,10 +30,11 @@ struct member_loop {
     struct sr_mailbox mailbox;
     uint64_t run_at_ns; /* of the next iteration; WORLD_NEVER: it sleeps */
     uint64_t tick_at_ns;
-    uint64_t busy_until_ns; /* no iteration starts earlier */
+    uint64_t busy_until_ns; /* the earliest end of its stall; 0: it is not stalled */
     int64_t stalled_at;     /* the revision of the store when the stall began */
     uint64_t clock_ns;      /* the last reading, by the member's clock */
     uint64_t work_ns;       /* passes between two readings in this iteration */
+    enum preemption preemption;
 };
 
 struct member_api {
@@ -67,7 +75,7 @@ void member_loop_stall(struct member_loop *loop, uint64_t ns);
 void member_hooks_set_world(struct world *world);
 /* The code that follows runs on @loop. NULL: on no client loop. */
 void member_hooks_enter(struct member_loop *loop);
-/* If a client loop is running, let the storage threads run now, once in @odds calls. */
-void member_hooks_preempt(unsigned odds);
+/* If a client loop is running, and its iteration has @point, perhaps run the storage threads. */
+void member_hooks_preempt(enum preemption point);
 
 #endif

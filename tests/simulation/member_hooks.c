@@ -61,35 +61,35 @@ WRAP(void, sr_random_bytes, (void *out, size_t size))
 
 /* ---- Preemption ---- */
 
-void member_hooks_preempt(unsigned odds)
+void member_hooks_preempt(enum preemption point)
 {
     struct member_loop *loop = current_loop;
-    if (loop != NULL && member_serves(loop->member)) {
+    if (loop != NULL && loop->preemption == point && member_serves(loop->member)) {
         current_loop = NULL;
-        member_state_preempt(loop->member, odds);
+        member_state_preempt(loop->member);
         current_loop = loop;
     }
 }
 
 WRAP(int, sr_view_open, (struct sr_store * store, struct sr_view **ret, struct sr_err *err))
 {
-    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
+    member_hooks_preempt(PREEMPT_BEFORE_VIEW);
     int status = __real_sr_view_open(store, ret, err);
-    member_hooks_preempt(2); /* a view is used for long, so it is the most likely to be outdated */
+    member_hooks_preempt(PREEMPT_AFTER_VIEW);
     return status;
 }
 
 WRAP(int64_t, sr_store_revision, (const struct sr_store *store))
 {
-    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
+    member_hooks_preempt(PREEMPT_AT_READS);
     int64_t revision = __real_sr_store_revision(store);
-    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
+    member_hooks_preempt(PREEMPT_AT_READS);
     return revision;
 }
 
 WRAP(bool, sr_lease_find, (const struct sr_store *store, int64_t id, struct sr_lease *ret))
 {
-    member_hooks_preempt(MEMBER_PREEMPT_ODDS);
+    member_hooks_preempt(PREEMPT_AT_READS);
     return __real_sr_lease_find(store, id, ret);
 }
 

@@ -233,16 +233,15 @@ void member_state_apply(struct member *member)
 }
 
 /* The core learns of the progress at apply_at_ns, as it would by mail. */
-void member_state_preempt(struct member *member, unsigned odds)
+void member_state_preempt(struct member *member)
 {
     struct world *world = member->world;
-    if (member->apply_at_ns != WORLD_NEVER && member->entries != NULL &&
-        world_chance(world, odds)) {
+    if (member->apply_at_ns != WORLD_NEVER && member->entries != NULL && !world_chance(world, 4)) {
         world_trace(world, "member %zu preempts a client loop", member->at + 1);
         world->preemptions++;
-        apply_some(member, 1 + world_random(world, member->entry_count));
+        apply_some(member, 1 + world_random(world, (member->entry_count + 1) / 2));
     }
-    if (member->flush_at_ns != WORLD_NEVER && !member->failed && world_chance(world, 4 * odds)) {
+    if (member->flush_at_ns != WORLD_NEVER && !member->failed && world_chance(world, 8)) {
         member_state_flush(member);
     }
 }

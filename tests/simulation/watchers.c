@@ -170,15 +170,16 @@ static void begin(struct world *world, struct watcher *watcher, const char *cons
 /* From now, the near or far future, the past, or around the last compaction. */
 static void begin_any(struct world *world, struct watcher *watcher)
 {
-    static const char *const keys[][2] = {{"a", "z"},   {"a", "z"}, {"lease-", "lock0"},
-                                          {"r1", "r4"}, {"p", "q"}, {"pb", "v"},
-                                          {"r0", ""},   {"pb", ""}};
+    static const char *const keys[][2] = {
+        {"a", "z"},   {"a", "z"}, {"a", "z"},  {"a", "z"}, {"lease-", "lock0"},
+        {"r1", "r4"}, {"p", "q"}, {"pb", "v"}, {"r0", ""}, {"pb", ""}};
     const struct model *model = &world->model;
     int64_t some = (int64_t)world_random(world, 60);
     int64_t revisions[] = {0,
+                           0,
                            model->revision + 1,
                            model->revision + 2 + some % 5,
-                           model->revision + 2 + some,
+                           model->revision + 2 + 2 * some,
                            model->revision + 200 + some,
                            model->revision > some ? model->revision - some : 1,
                            model->compacted > 1 ? model->compacted - 1 + some % 3 : 1};
