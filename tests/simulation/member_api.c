@@ -189,7 +189,7 @@ static void iterate(struct member_loop *loop, bool all_messages)
     loop->preemption = world_chance(world, 2)
                            ? PREEMPT_AFTER_VIEW
                            : (enum preemption)world_random(world, PREEMPT_AFTER_VIEW);
-    bool is_mail_first = world_chance(world, 2);
+    bool is_mail_first = world_chance(world, 4);
     member_hooks_enter(loop);
     if (is_mail_first) {
         (void)deliver_mail(loop);

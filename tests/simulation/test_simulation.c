@@ -20,7 +20,8 @@ static struct world_summary life_with(bool users, uint64_t seed, size_t members,
 {
     struct world_options options = {.seed = seed,
                                     .members = members,
-                                    .ms = WORLD_LIFE_MS,
+                                    .ms = guards_off != 0 || bugs != 0 ? WORLD_LIFE_MS / 2
+                                                                       : WORLD_LIFE_MS,
                                     .users = users,
                                     .guards_off = guards_off,
                                     .bugs = bugs,

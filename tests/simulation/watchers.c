@@ -11,6 +11,8 @@
 
 _Static_assert(WATCHERS >= WORLD_MEMBERS_MAX, "the history of each member is read at the end");
 
+static const char *const all_keys[] = {"a", "z"};
+
 /* ---- The rule ---- */
 
 static void complain(struct world *world, const struct watcher *watcher, const char *what,
@@ -185,6 +187,7 @@ static void begin_any(struct world *world, struct watcher *watcher)
                            model->compacted > 1 ? model->compacted - 1 + some % 3 : 1};
     int64_t revision = revisions[world_random(world, sizeof(revisions) / sizeof(revisions[0]))];
     begin(world, watcher, keys[world_random(world, sizeof(keys) / sizeof(keys[0]))], revision);
+    watcher->requests_progress = world_chance(world, 6);
     watcher->no_puts = world_chance(world, 10);
     watcher->no_deletes = world_chance(world, 10);
 }
@@ -254,7 +257,11 @@ static void act(struct world *world, struct watcher *watcher)
         }
         return;
     }
-    if (watcher->number == 0 || world_chance(world, 25)) {
+    /* New watches are aimed at a stalled client loop: it creates them while it catches up. */
+    bool is_aimed = world->now_ns < world->faults.stalled_until_ns && watcher->has_events;
+    if (is_aimed && world_chance(world, 8)) {
+        begin(world, watcher, all_keys, 0);
+    } else if (watcher->number == 0 || world_chance(world, 25)) {
         begin_any(world, watcher);
     }
     if (world_chance(world, 100)) {
@@ -263,7 +270,7 @@ static void act(struct world *world, struct watcher *watcher)
     if (watcher->stream == NULL || world_chance(world, 20)) {
         connect_to(world, watcher,
                    world_chance(world, 3) ? world_any_member(world) : watchers->favorite);
-    } else if (world_chance(world, 6)) {
+    } else if (watcher->requests_progress && world_chance(world, 2)) {
         request_progress(watcher);
     }
 }
@@ -299,13 +306,13 @@ bool watchers_rest(struct world *world)
 
 void watchers_read_history(struct world *world)
 {
-    static const char *const all[] = {"a", "z"};
     for (size_t i = 0; i < WATCHERS; i++) {
         struct watcher *watcher = &world->watchers.list[i];
         rpc_cancel(&watcher->stream);
         watcher->number = 0;
         if (i < world->count && roster_has(world, i)) {
-            begin(world, watcher, all, world->model.compacted > 1 ? world->model.compacted : 1);
+            begin(world, watcher, all_keys,
+                  world->model.compacted > 1 ? world->model.compacted : 1);
             connect_to(world, watcher, i);
         }
     }

@@ -24,6 +24,7 @@ struct watcher {
     const char *key;
     const char *range_end;
     bool with_previous;
+    bool requests_progress;
     bool no_puts;
     bool no_deletes;
     uint64_t at_ns;
