@@ -144,7 +144,7 @@ static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const c
 static void an_early_answer_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_EARLY_ANSWER, 30, "P2: operation");
+    is_found(0, WORLD_BUG_EARLY_ANSWER, 30, "operation");
 }
 
 static void forgotten_request_ids_are_found(void **state)
