@@ -3,7 +3,7 @@ add_subdirectory(years)
 
 # The whole node but its threads, in virtual time. See docs/simulation.md.
 add_library(simulation STATIC world.c member.c member_copy.c member_snapshot.c member_log.c member_state.c disk.c files.c keys.c
-    member_api.c member_hooks.c rpc.c locks.c audit.c
+    member_api.c member_core.c member_hooks.c rpc.c rpc_service.c locks.c audit.c
     network.c clients.c clients_read.c leases.c request.c history.c faults.c roster.c
     model.c watchers.c rights.c users.c users_admin.c users_command.c
     check_durable.c check_order.c check_once.c check_state.c check_storage.c)

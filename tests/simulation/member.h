@@ -3,7 +3,8 @@
  * A node of the cluster: what node/consensus, its writer and the applier do on threads of their
  * own happens here as events of one.
  *
- *   member.c           life: start, stop, crash; the core and its environment; time
+ *   member.c           life: start, stop, crash; time
+ *   member_core.c      the core, its environment, and its inputs
  *   member_api.h       the client loops, with the real services
  *   member_log.c       the writer and its worker: groups, full disks, tasks, segments ahead
  *   member_copy.c      an older copy of its directory that comes back
@@ -132,6 +133,10 @@ static inline bool member_serves(const struct member *member)
 uint64_t member_clock_ns(const struct member *member);
 uint64_t member_wall_ms(const struct member *member);
 
+/* member_core.c */
+/* Start the core on the open log and store. */
+bool member_core_start(struct member *member, const struct sr_raftlog_state *state,
+                       struct sr_err *err);
 /* Inputs of the core. */
 void member_receive(struct member *member, uint64_t from, const struct sr_frame *frame);
 void member_link(struct member *member, uint64_t to, bool up);
@@ -159,6 +164,9 @@ void member_log_crash(struct member *member);
 void member_copy_crashed(struct member *member);
 /* Copy its directory, as a snapshot of the volume does, unless there is a copy. */
 void member_copy_take(struct member *member);
+/* Whether the rollback timeout of the rolled-back member has expired since a rollback. Only then
+ * may acknowledged writes be lost (decision 0025). */
+bool member_copy_may_lose_writes(const struct world *world);
 void member_copy_close(struct member *member);
 
 /* member_snapshot.c */

@@ -57,7 +57,9 @@ static void put_back(struct member *member)
     files_copy(path, member->place.state_path);
     disk_replaced(&member->disk);
     check_storage_set_back(member);
-    member->world->set_backs++;
+    if (member->world->set_backs++ == 0) {
+        member->world->timeouts_before = sr_counter_read(&member->metrics.rollback_timeouts);
+    }
     world_trace(member->world, "member %zu is rolled back", member->at + 1);
 }
 
@@ -76,6 +78,13 @@ void member_copy_crashed(struct member *member)
     if (world_chance(world, 2)) {
         drop_copy(member);
     }
+}
+
+bool member_copy_may_lose_writes(const struct world *world)
+{
+    return world->set_backs > 0 &&
+           sr_counter_read(&world->members[world->forgetful].metrics.rollback_timeouts) >
+               world->timeouts_before;
 }
 
 void member_copy_close(struct member *member)

@@ -172,6 +172,8 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.locks.retried += summary->locks.retried;
     totals->sum.snapshots += summary->snapshots;
     totals->sum.set_backs += summary->set_backs;
+    totals->sum.rollback_timeouts += summary->rollback_timeouts;
+    totals->sum.excused += summary->excused;
     totals->sum.changes += summary->changes;
     totals->sum.renewals += summary->renewals;
     totals->sum.leases += summary->leases;
@@ -232,6 +234,8 @@ static void report(const struct totals *totals, double seconds)
            (unsigned long long)sum->starts, (unsigned long long)sum->leaders,
            (unsigned long long)sum->faults, (unsigned long long)sum->changes,
            (unsigned long long)sum->snapshots, (unsigned long long)sum->set_backs);
+    printf("%llu rollback timeouts, %llu lives with an excused loss, ",
+           (unsigned long long)sum->rollback_timeouts, (unsigned long long)sum->excused);
     printf("%llu renewals, %llu leases ended, ", (unsigned long long)sum->renewals,
            (unsigned long long)sum->leases);
     printf("%llu renewals during an expiry, %llu locks acquired, %llu lock calls retried, "

@@ -71,6 +71,7 @@ static void a_life_is_not_idle(void **state)
         sum.locks.acquired += one.locks.acquired;
         sum.locks.retried += one.locks.retried;
         sum.audited += one.audited;
+        sum.rollback_timeouts += one.rollback_timeouts;
         sum.aimed += one.aimed;
         sum.preemptions += one.preemptions;
         sum.watched.progress += one.watched.progress;
@@ -95,6 +96,7 @@ static void a_life_is_not_idle(void **state)
     assert_true(sum.locks.acquired > 50);
     assert_true(sum.locks.retried > 50);
     assert_true(sum.audited > 500);
+    assert_true(sum.rollback_timeouts > 0);
     assert_true(sum.aimed > 10);
     assert_true(sum.preemptions > 50);
     assert_true(sum.watched.progress > 50);

@@ -62,6 +62,7 @@ void world_violate(struct world *world, const char *format, ...)
     if (world_is_broken(world)) {
         return;
     }
+    world->is_excused = member_copy_may_lose_writes(world);
     va_list args;
     va_start(args, format);
     /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, one line above */
@@ -150,6 +151,9 @@ static void configure(struct world *world)
     if (world_chance(world, 2)) { /* by default, no life would see a progress notification */
         world->config.client.watch_progress_ms = (unsigned)world_skewed(world, 100, 3000);
     }
+    if (world_chance(world, 3)) {
+        world->config.peer.rollback_timeout_ms = 0; /* never */
+    }
     audit_init(world);
 }
 
@@ -173,7 +177,6 @@ static void open_world(struct world *world, const struct world_options *options)
     roster_init(world);
     world->snapshots_wanted = world_chance(world, 2);
     world->forgetful = world_random(world, 2 * world->count);
-    world->rollback_timeout_ms = world->forgetful < world->count ? 60000 : SR_ROLLBACK_TIMEOUT_MS;
     for (size_t i = 0; i < world->count; i++) {
         member_init(&world->members[i], world, i);
         world->members[i].start_at_ns = roster_has(world, i)
@@ -238,9 +241,10 @@ static void settle(struct world *world)
     world->leases.leaving = true;
     world->watchers.leaving = true;
     world->users.active = false;
-    if (!world_run_until(world, SETTLE_MS, at_rest)) {
+    if (!world_run_until(world, SETTLE_MS, at_rest) && !world_is_broken(world)) {
         world_violate(world,
                       "clients get no answers from a cluster that is whole, or leases do not end");
+        world->is_excused = false; /* a timeout excuses a loss, but not an outage */
     }
     if (!world_run_until(world, SETTLE_MS, agreed)) {
         world_violate(world, "the members do not come to agree");
@@ -290,16 +294,20 @@ static void summarise(const struct world *world, struct world_summary *ret)
         .locks = world->locks.counts,
         .snapshots = world->snapshots,
         .set_backs = world->set_backs,
+        .excused = world->is_excused,
         .changes = world->roster.asked,
         .renewals = world->leases.renewed,
         .leases = world->leases.ended,
         .watched = world->watchers.counts,
         .calls = world->users.counts,
     };
-    memcpy(ret->violation, world->violation, sizeof(ret->violation));
+    if (!world->is_excused) {
+        memcpy(ret->violation, world->violation, sizeof(ret->violation));
+    }
     for (size_t i = 0; i < world->count; i++) {
         ret->entries += world->members[i].entries_applied;
         ret->starts += world->members[i].runs;
+        ret->rollback_timeouts += sr_counter_read(&world->members[i].metrics.rollback_timeouts);
     }
 }
 
@@ -317,8 +325,11 @@ bool world_run(const struct world_options *options, struct world_summary *ret)
         check_all(world);
     }
     world_trace(world, "ends: %s", world_is_broken(world) ? "a rule was broken" : "well");
+    if (world->is_excused) {
+        world_trace(world, "that is excused: the rollback timeout had expired");
+    }
     summarise(world, ret);
-    bool good = !world_is_broken(world);
+    bool good = !world_is_broken(world) || world->is_excused;
     close_world(world);
     sr_free(world);
     return good;

@@ -88,7 +88,6 @@ struct world_options {
 struct world {
     struct world_options options;
     struct sr_config config; /* the defaults of node/config */
-    unsigned rollback_timeout_ms;
     uint64_t random;
     uint64_t now_ns;
     size_t count;
@@ -110,11 +109,13 @@ struct world {
     uint64_t snapshots;    /* adopted */
     size_t forgetful; /* the member whose directory is set back now and then; or nobody's index */
     uint64_t set_backs;
-    uint64_t preemptions; /* of client loops, by the storage thread */
+    uint64_t timeouts_before; /* of its rollback check, before its first rollback */
+    uint64_t preemptions;     /* of client loops, by the storage thread */
     /* The trace. */
     uint64_t trace_hash;
     uint64_t trace_lines;
     char violation[512]; /* the first rule that was broken; empty: none */
+    bool is_excused;     /* P1 did not hold any more by then: member_copy_may_lose_writes */
 };
 
 /* Virtual seconds, operations and so on, for who wants to know that something happened. */
@@ -133,6 +134,8 @@ struct world_summary {
     uint64_t preemptions;
     uint64_t snapshots; /* adopted */
     uint64_t set_backs;
+    uint64_t rollback_timeouts;
+    uint64_t excused; /* 1: a rule was broken after a rollback and its timeout */
     uint64_t changes; /* of members, asked for */
     uint64_t renewals;
     uint64_t late_renewals;
