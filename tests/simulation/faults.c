@@ -9,7 +9,7 @@ static const unsigned usual[FAULT_COUNT] = {
     [FAULT_KILL] = 6,      [FAULT_POWER] = 5,     [FAULT_POWER_MID] = 8,  [FAULT_BLACKOUT] = 1,
     [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,     [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
     [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,     [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
-    [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4, [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 5,
+    [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4, [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 12,
     [FAULT_SET_BACK] = 10,
 };
 

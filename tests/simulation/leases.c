@@ -221,7 +221,10 @@ static void grant(struct world *world, struct lease_holder *holder)
     leases->records[leases->record_count++] = (struct lease_record){0};
     request.id = holder->id = (int64_t)leases->record_count;
     request.ttl = holder->ttl = SR_LEASE_TTL_MIN + (int64_t)world_skewed(world, 0, 4);
-    holder->until_ns = world->now_ns + world_skewed(world, 0, 30 * SECOND_NS);
+    /* A few leases outlive several leaders. */
+    holder->until_ns =
+        world->now_ns +
+        (world_chance(world, 5) ? 30 * SECOND_NS : world_skewed(world, 0, 10 * SECOND_NS));
     call(world, holder,
          (struct rpc_request){.path = "/etcdserverpb.Lease/LeaseGrant",
                               .message = &request.base,

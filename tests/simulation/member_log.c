@@ -91,7 +91,8 @@ static void answer_entry_early(struct member *member, const struct raft_entry *e
     sr_check(sr_batch_open(&batch, entry->buf.base, entry->buf.len, &err) == SR_OK);
     while (sr_batch_next(&batch, &packed)) {
         Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
-        if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+        if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT &&
+            command->request_id.len == 0) {
             sr_origins_answer(&member->api.origins, command->origin, command->sequence, SR_API_NONE,
                               0);
         }

@@ -20,8 +20,7 @@ static struct world_summary life_with(bool users, uint64_t seed, size_t members,
 {
     struct world_options options = {.seed = seed,
                                     .members = members,
-                                    .ms = guards_off != 0 || bugs != 0 ? WORLD_LIFE_MS / 2
-                                                                       : WORLD_LIFE_MS,
+                                    .ms = bugs != 0 ? WORLD_LIFE_MS / 2 : WORLD_LIFE_MS,
                                     .users = users,
                                     .guards_off = guards_off,
                                     .bugs = bugs,
@@ -146,19 +145,19 @@ static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const c
 static void an_early_answer_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_EARLY_ANSWER, 30, "operation");
+    is_found(0, WORLD_BUG_EARLY_ANSWER, 100, "operation");
 }
 
 static void forgotten_request_ids_are_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_NO_REQUEST_IDS, 30, "P3");
+    is_found(0, WORLD_BUG_NO_REQUEST_IDS, 100, "P3");
 }
 
 static void a_lying_disk_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_LYING_DISK, 30, "member");
+    is_found(0, WORLD_BUG_LYING_DISK, 100, "member");
 }
 
 static void a_read_without_its_round_is_found(void **state)
@@ -170,91 +169,91 @@ static void a_read_without_its_round_is_found(void **state)
 static void a_read_below_the_floor_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_READ_FLOOR, 0, 60, "P2");
+    is_found(SR_GUARD_READ_FLOOR, 0, 100, "P2");
 }
 
 static void a_lease_that_ends_too_early_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_LEASES, 0, 200, "too early");
+    is_found(SR_GUARD_LEASES, 0, 400, "too early");
 }
 
 static void a_state_ahead_of_its_log_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_APPLY_PERSISTED, 0, 30, "durably");
+    is_found(SR_GUARD_APPLY_PERSISTED, 0, 100, "durably");
 }
 
 static void a_log_released_too_early_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_METADATA_DURABLE, 0, 30, "does not start");
+    is_found(SR_GUARD_METADATA_DURABLE, 0, 100, "does not start");
 }
 
 static void a_member_that_forgets_and_votes_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_ROLLBACK, 0, 200, ""); /* which rule breaks first differs */
+    is_found(SR_GUARD_ROLLBACK, 0, 400, ""); /* which rule breaks first differs */
 }
 
 static void a_lost_event_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_WATCH_SKIPS, 10, "an event is lost");
+    is_found(0, WORLD_BUG_WATCH_SKIPS, 100, "an event is lost");
 }
 
 static void a_doubled_event_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_WATCH_REPEATS, 10, "an event is doubled");
+    is_found(0, WORLD_BUG_WATCH_REPEATS, 100, "an event is doubled");
 }
 
 static void a_compaction_that_is_not_told_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_WATCH_GAPS, 10, "an event is lost");
+    is_found(0, WORLD_BUG_WATCH_GAPS, 100, "an event is lost");
 }
 
 static void a_write_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_GATE_ONLY, 30, "without permission");
+    is_found(0, WORLD_BUG_GATE_ONLY, 100, "without permission");
 }
 
 static void a_write_that_outlives_its_password_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_OLD_PASSWORD, 30, "without permission");
+    is_found(0, WORLD_BUG_OLD_PASSWORD, 100, "without permission");
 }
 
 static void a_read_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_HASTY_READ, 30, "P9: read");
+    is_found(0, WORLD_BUG_HASTY_READ, 100, "P9: read");
 }
 
 static void a_refusal_by_a_member_that_lags_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_HASTY_REFUSAL, 30, "wrongly refused");
+    is_found(0, WORLD_BUG_HASTY_REFUSAL, 100, "wrongly refused");
 }
 
 static void a_second_lock_holder_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_EARLY_UNLOCK, 10, "two clients hold the lock");
+    is_found(0, WORLD_BUG_EARLY_UNLOCK, 100, "two clients hold the lock");
 }
 
 static void a_renewal_without_the_leader_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_LOCAL_RENEWAL, 10, "too early");
+    is_found(0, WORLD_BUG_LOCAL_RENEWAL, 100, "too early");
 }
 
 static void a_missing_audit_entry_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_AUDIT_GAP, 20, "the audit log");
+    is_found(0, WORLD_BUG_AUDIT_GAP, 100, "the audit log");
 }
 
 static int set_up(void **state)

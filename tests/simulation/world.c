@@ -231,6 +231,21 @@ static bool agreed(struct world *world)
            roster_is_done(world);
 }
 
+/* Run until @done. A starting member may wait for a voter that was removed and does not return. If
+ * its rollback check has no timeout, the operator sets one and restarts the nodes, as
+ * docs/operations/rollback.md says. With fixed members, no such help is needed or given. */
+static bool recovers(struct world *world, bool (*done)(struct world *world))
+{
+    if (world->config.peer.rollback_timeout_ms == 0 && world->roster.changes &&
+        !world_run_until(world, SETTLE_MS / 4, done) && !world_is_broken(world) &&
+        world->roster.latest.removed != 0) {
+        world_trace(world, "operator sets a rollback timeout");
+        world->config.peer.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
+        faults_blackout(world);
+    }
+    return world_run_until(world, SETTLE_MS, done);
+}
+
 /* Whole again, the cluster must answer everybody and agree; and so once more after all of it has
  * lost power. */
 static void settle(struct world *world)
@@ -241,12 +256,12 @@ static void settle(struct world *world)
     world->leases.leaving = true;
     world->watchers.leaving = true;
     world->users.active = false;
-    if (!world_run_until(world, SETTLE_MS, at_rest) && !world_is_broken(world)) {
+    if (!recovers(world, at_rest) && !world_is_broken(world)) {
         world_violate(world,
                       "clients get no answers from a cluster that is whole, or leases do not end");
         world->is_excused = false; /* a timeout excuses a loss, but not an outage */
     }
-    if (!world_run_until(world, SETTLE_MS, agreed)) {
+    if (!recovers(world, agreed)) {
         world_violate(world, "the members do not come to agree");
     }
     if (!world_run_until(world, SETTLE_MS, watchers_rest)) {
@@ -255,14 +270,13 @@ static void settle(struct world *world)
     if (!world_is_broken(world)) {
         faults_blackout(world);
     }
-    if (!world_run_until(world, SETTLE_MS, agreed)) {
+    if (!recovers(world, agreed)) {
         world_violate(world, "the members do not come to agree after a blackout");
     }
     if (!world_is_broken(world)) {
         watchers_read_history(world);
     }
-    if (!world_run_until(world, SETTLE_MS, watchers_rest) ||
-        !world_run_until(world, SETTLE_MS, agreed)) {
+    if (!world_run_until(world, SETTLE_MS, watchers_rest) || !recovers(world, agreed)) {
         world_violate(world, "the history of a member cannot be watched");
     }
 }
