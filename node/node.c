@@ -214,6 +214,7 @@ static void start_rotation(struct sr_node *node)
         .consensus = node->consensus,
         .proposer = node->proposer,
         .controller = sr_controller_loop_controller(node->controller),
+        .stopping = &node->stopping,
         .on_resealed = on_resealed,
         .arg = node,
     };
@@ -325,7 +326,8 @@ static void leave_cluster(struct sr_node *node)
     } else if (failure == FAILURE_NONE && atomic_load(&node->restarting)) {
         sr_leave_for_restart(node->rpc);
     } else if (failure == FAILURE_NONE) {
-        sr_leave(node->config, node->dir.member_id, node->store, node->consensus, node->rpc);
+        sr_leave(node->config, node->dir.member_id, node->store, node->consensus, node->rpc,
+                 !node->is_drain_asked && !node->resealed);
     }
 }
 

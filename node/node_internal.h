@@ -57,6 +57,7 @@ struct sr_node {
 
     sem_t wake; /* posted when the main thread has something to do */
     atomic_bool is_stop_asked;
+    atomic_bool is_drain_asked; /* the stop was requested through the API, not by a signal */
     atomic_bool is_reload_asked;
     atomic_bool stopping;   /* read by the admin port */
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */

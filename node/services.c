@@ -22,7 +22,9 @@
 
 static void ask_stop(void *arg)
 {
-    sr_node_ask_stop(arg);
+    struct sr_node *node = arg;
+    atomic_store(&node->is_drain_asked, true);
+    sr_node_ask_stop(node);
 }
 
 size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],

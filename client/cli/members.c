@@ -172,6 +172,8 @@ static void set_progress(struct output_table *table, size_t column, const Member
         output_table_set(table, column, "set back");
     } else if (member->caught_up) {
         output_table_set(table, column, "caught up");
+    } else if (member->lag_entries == 0) {
+        output_table_set(table, column, "not ready");
     } else {
         output_table_set(table, column, "%" PRIu64 " behind", member->lag_entries);
     }

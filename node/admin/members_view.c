@@ -60,12 +60,14 @@ const char *sr_admin_role_name(const struct sr_member_progress *progress)
 
 bool sr_admin_is_current_voter(const struct sr_admin_options *node)
 {
-    struct sr_admin_members view = {0};
-    view.progress_count =
-        sr_consensus_progress(node->consensus, view.progress, &view.progress_age_ms);
+    struct sr_admin_members view;
+    sr_admin_members_get(node, &view);
     const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
-    return own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
-           own->role == SR_ROLE_VOTER && own->caught_up && !own->set_back;
+    bool is_current = own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
+                      own->role == SR_ROLE_VOTER && own->caught_up && !own->set_back &&
+                      (view.record == NULL || view.record->restarting != node->member_id);
+    sr_admin_members_free(&view);
+    return is_current;
 }
 
 struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_err *err)

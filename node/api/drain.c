@@ -1,25 +1,91 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * strongroom.v1.Cluster/Drain: this node stops as it does at SIGTERM. The answer only says that
- * this has begun, and it is sent before the client port drains.
+ * this has begun, and it is sent before the client port drains. A voter first acquires the restart
+ * lock. A forced drain does not, because it must work without a quorum.
  */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/log.h"
+#include "node/api/auth.h"
 #include "node/api/internal.h"
 #include "node/api/v1.h"
+#include "node/cluster/restart_lock.h"
+#include "proto/level.h"
 
-static bool is_allowed(struct sr_service *service, struct sr_call *call, bool forced)
+static void begin_drain(struct sr_service *service, struct sr_call *call, bool forced)
 {
-    const struct sr_service_context *context = service->context;
+    sr_log(SR_LOG_INFO, "audit", "asked to drain", "actor=\"%s\" forced=%d", call->actor, forced);
+    Strongroom__V1__DrainResponse response = STRONGROOM__V1__DRAIN_RESPONSE__INIT;
+    service_reply(service, call, 0, &response.base);
+    service->context->ask_stop(service->context->arg);
+}
+
+static void on_lock_acquired(struct sr_service *service, struct sr_call *call, uint64_t member,
+                             const struct sr_answer *answer)
+{
+    (void)answer;
     Strongroom__ClusterRecord *record = service_record(service);
-    /* No rule holds back a member that was removed. */
-    bool allowed = service_record_find(record, context->member_id) == NULL ||
-                   service_change_judge(service, call, record, SR_ACTION_DRAIN, context->member_id,
-                                        "", forced);
+    if (record->restarting == member) {
+        begin_drain(service, call, false);
+    } else { /* the result was a replayed one, or the lock was released or taken over since */
+        sr_call_fail_api(call, SR_API_CLUSTER_CHANGED);
+    }
     strongroom__cluster_record__free_unpacked(record, NULL);
-    return allowed;
+}
+
+/* False: another member holds the lock, and @call is rejected or will run again. Once the leader
+ * reports that the holder is stopping or down, the rules account for it, and the lock can be taken
+ * over. */
+static bool is_lock_available(struct sr_service *service, struct sr_call *call,
+                              const Strongroom__ClusterRecord *record)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    const Strongroom__MemberRecord *holder =
+        sr_restart_lock_holder(record, service->context->member_id);
+    const struct sr_member_progress *one =
+        holder != NULL && service_progress(service, progress, &count)
+            ? service_progress_find(progress, count, holder->id)
+            : NULL;
+    if (one == NULL || !one->caught_up) {
+        return true;
+    }
+    if (service_is_caught_up(service, call)) { /* the release may not be applied here yet */
+        char text[256];
+        (void)snprintf(text, sizeof(text),
+                       "strongroom: %s holds the restart lock for a planned stop: try again later",
+                       holder->name);
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+    }
+    return false;
+}
+
+static void drain_member(struct sr_service *service, struct sr_call *call,
+                         const Strongroom__ClusterRecord *record, bool forced)
+{
+    uint64_t self = service->context->member_id;
+    const Strongroom__MemberRecord *member = service_record_find(record, self);
+    bool needs_lock = member != NULL && member->voter && !forced && record->epoch > 0 &&
+                      service_acts_at(service, SR_FEATURE_LEVEL_AUDIT);
+    if (needs_lock && !is_lock_available(service, call, record)) {
+        return;
+    }
+    /* No rule holds back a member that was removed. */
+    if (member != NULL &&
+        !service_change_judge(service, call, record, SR_ACTION_DRAIN, self, "", forced)) {
+        return;
+    }
+    if (!needs_lock) {
+        begin_drain(service, call, forced);
+        return;
+    }
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
+    change.restarting = self;
+    service_change(service, call, record, &change,
+                   &(struct service_change){.finish = on_lock_acquired, .member = self});
 }
 
 void service_drain(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
@@ -33,12 +99,7 @@ void service_drain(struct sr_service *service, struct sr_call *call, ProtobufCMe
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
         return;
     }
-    if (!is_allowed(service, call, request->force)) {
-        return;
-    }
-    sr_log(SR_LOG_INFO, "audit", "asked to drain", "actor=\"%s\" forced=%d", call->actor,
-           request->force);
-    Strongroom__V1__DrainResponse response = STRONGROOM__V1__DRAIN_RESPONSE__INIT;
-    service_reply(service, call, 0, &response.base);
-    context->ask_stop(context->arg);
+    Strongroom__ClusterRecord *record = service_record(service);
+    drain_member(service, call, record, request->force);
+    strongroom__cluster_record__free_unpacked(record, NULL);
 }

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/api/internal.h"
+#include "node/cluster/restart_lock.h"
 #include "proto/level.h"
 
 #define TRIES_MAX 5
@@ -60,24 +61,6 @@ void service_change_refuse(struct sr_service *service, struct sr_call *call,
     service_read_ask(service, pending);
 }
 
-/* Whether a removed member still votes, as it does until the configuration has followed the record.
- * The others may need its vote, but a member that starts now does not know it. With several such
- * members there might never be a majority again, so removals go one by one. */
-static bool is_somebody_leaving(const struct sr_service *service,
-                                const Strongroom__ClusterRecord *record)
-{
-    struct sr_member_progress progress[SR_MEMBERS_MAX];
-    size_t count = 0;
-    (void)service_progress(service, progress, &count);
-    for (size_t i = 0; i < count; i++) {
-        if (progress[i].role == SR_ROLE_VOTER &&
-            service_record_find(record, progress[i].id) == NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool service_change_judge(struct sr_service *service, struct sr_call *call,
                           const Strongroom__ClusterRecord *record, enum sr_rule_action action,
                           uint64_t target, const char *target_zone, bool forced)
@@ -85,17 +68,23 @@ bool service_change_judge(struct sr_service *service, struct sr_call *call,
     if (service->context->progress == NULL) {
         return true;
     }
-    struct sr_zone_member members[SR_MEMBERS_MAX];
-    if (!service_zone_members(service, record, members)) {
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    if (!service_progress(service, progress, &count)) {
         if (!forced) {
             sr_call_fail_api(call, SR_API_UNHEALTHY);
         }
         return forced;
     }
-    if (action == SR_ACTION_REMOVE && !forced && is_somebody_leaving(service, record)) {
+    /* The others may need the vote of a removed member, but a member that starts now does not know
+     * it. With several such members there might never be a quorum again. */
+    if ((action == SR_ACTION_REMOVE || action == SR_ACTION_DRAIN) && !forced &&
+        sr_removal_is_pending(record, progress, count)) {
         sr_call_fail_api(call, SR_API_MEMBER_LEAVING);
         return false;
     }
+    struct sr_zone_member members[SR_MEMBERS_MAX];
+    sr_restart_lock_health(record, progress, count, target, members);
     char sentence[SR_RULE_TEXT_MAX];
     enum sr_rule rule = sr_rules_judge(members, record->n_members, action, target, target_zone,
                                        service->context->zones_min, sentence);
@@ -128,6 +117,8 @@ static const char *name_of(const Strongroom__ClusterChange *change)
         return "update";
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
         return "promote";
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
+        return "acquire restart lock";
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
         return "raise alarm";
     default:

@@ -5,7 +5,7 @@
  */
 #include "base/check.h"
 #include "node/api/internal.h"
-#include "node/cluster/member_health.h"
+#include "node/cluster/restart_lock.h"
 #include "storage/state/cluster.h"
 
 /* ---- The record ---- */
@@ -95,12 +95,7 @@ bool service_zone_members(const struct sr_service *service, const Strongroom__Cl
     if (!service_progress(service, progress, &count)) {
         return false;
     }
-    sr_member_health(record, progress, count, out);
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (out[i].id == record->restarting && out[i].id != service->context->member_id) {
-            out[i].healthy = false; /* it is about to go, or has just come back */
-        }
-    }
+    sr_restart_lock_health(record, progress, count, 0, out);
     return true;
 }
 

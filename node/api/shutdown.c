@@ -7,51 +7,74 @@
 
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/log.h"
-#include "node/cluster/member_health.h"
+#include "node/cluster/restart_lock.h"
 #include "node/cluster/rules.h"
 #include "storage/state/cluster.h"
+#include "storage/state/cluster_change.h"
 
 /* Longer than the 2 s in which an applied removal is answered (node/api/member_changes.c). */
 #define REMOVED_DRAIN_MS 3000
 #define RESTART_DRAIN_MS 1000
+/* With the default drain timeout, this fits in the time that systemd and Kubernetes give a stop. */
+#define LOCK_WAIT_MS 30000
+#define LOCK_POLL_MS 100
 
-/* Log the rule, if any, that speaks against a stop of this node. */
-static void log_broken_rule(const struct sr_config *config, uint64_t self, struct sr_store *store,
-                            const struct sr_consensus *consensus)
+struct stop_check {
+    enum sr_rule rule; /* that a stop of this node would break */
+    char sentence[SR_RULE_TEXT_MAX];
+    bool should_wait; /* the cluster has a quorum, and another member holds the restart lock */
+};
+
+static struct stop_check check_stop(const struct sr_config *config, uint64_t self,
+                                    struct sr_store *store, const struct sr_consensus *consensus)
 {
+    struct stop_check check = {.rule = SR_RULE_NONE};
     struct sr_member_progress progress[SR_MEMBERS_MAX];
+    struct sr_zone_member members[SR_MEMBERS_MAX];
+    struct sr_consensus_info info;
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(consensus, progress, &age_ms);
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err = {0};
     if (count == 0 || sr_store_cluster(store, &record, &err) != SR_OK) {
-        return; /* nothing is known that a rule could judge */
+        return check; /* nothing is known that a rule could judge */
     }
-    struct sr_zone_member members[SR_MEMBERS_MAX];
-    sr_member_health(record, progress, count, members);
-    char sentence[SR_RULE_TEXT_MAX];
-    enum sr_rule rule = SR_RULE_NONE;
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->id == self) {
-            rule = sr_rules_judge(members, record->n_members, SR_ACTION_DRAIN, self, "",
-                                  (int)config->cluster.zones_min, sentence);
-        }
-    }
+    sr_consensus_info(consensus, &info);
+    sr_restart_lock_health(record, progress, count, self, members);
     /* The only member has no better way to stop. */
-    if (rule != SR_RULE_NONE && record->n_members > 1) {
-        sr_log(SR_LOG_WARN, "audit", "rule overridden",
-               "actor=\"stop\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"",
-               sr_rule_action_name(SR_ACTION_DRAIN), self, sr_rule_name(rule), sentence);
+    if (record->n_members > 1 && sr_cluster_member(record, self) != NULL) {
+        check.rule = sr_rules_judge(members, record->n_members, SR_ACTION_DRAIN, self, "",
+                                    (int)config->cluster.zones_min, check.sentence);
     }
+    check.should_wait = check.rule == SR_RULE_QUORUM && info.leader != 0 &&
+                        sr_restart_lock_holder(record, self) != NULL;
     strongroom__cluster_record__free_unpacked(record, NULL);
+    return check;
 }
 
 void sr_leave(const struct sr_config *config, uint64_t self, struct sr_store *store,
-              struct sr_consensus *consensus, struct sr_rpc *rpc)
+              struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock)
 {
     unsigned patience_ms = 2 * config->peer.election_timeout_ms;
-    log_broken_rule(config, self, store, consensus);
+    struct stop_check check = check_stop(config, self, store, consensus);
+    if (waits_for_lock && check.should_wait) {
+        sr_log(SR_LOG_WARN, "node", "waiting for the restart lock before stopping",
+               "timeout_ms=%d reason=\"%s\"", LOCK_WAIT_MS, check.sentence);
+        /* The leader reports this node as stopping, so no other planned stop starts meanwhile. */
+        (void)sr_consensus_yield(consensus, 0);
+        for (int ms = 0; ms < LOCK_WAIT_MS && check.should_wait; ms += LOCK_POLL_MS) {
+            (void)sr_clock_sleep(LOCK_POLL_MS, &(atomic_bool){false});
+            check = check_stop(config, self, store, consensus);
+        }
+    }
+    if (check.rule != SR_RULE_NONE) {
+        sr_log(SR_LOG_WARN, "audit", "rule overridden",
+               "actor=\"stop\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"",
+               sr_rule_action_name(SR_ACTION_DRAIN), self, sr_rule_name(check.rule),
+               check.sentence);
+    }
     sr_log(SR_LOG_INFO, "node", "draining", "timeout_ms=%u", config->client.drain_timeout_ms);
     bool another_leads = sr_consensus_yield(consensus, patience_ms);
     sr_rpc_drain(rpc, config->client.drain_timeout_ms);

@@ -13,11 +13,12 @@
 #include "storage/mvcc/store.h"
 
 /* For a node that is asked to stop. A stop is never refused, but a rule that speaks against it is
- * logged. First the node transfers its leadership while it still serves, so that writes wait for
- * nothing else. Then it drains its clients, whose open calls go through the new leader. Blocks:
- * never call it in an event loop. */
+ * logged. With @waits_for_lock, a stop that would cost the quorum waits up to 30 s while another
+ * member holds the restart lock. First the node transfers its leadership while it still serves, so
+ * that writes wait for nothing else. Then it drains its clients, whose open calls go through the
+ * new leader. Blocks: never call it in an event loop. */
 void sr_leave(const struct sr_config *config, uint64_t self, struct sr_store *store,
-              struct sr_consensus *consensus, struct sr_rpc *rpc);
+              struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock);
 
 /* For a node that starts again in this process, to install a snapshot. It is too far behind to
  * lead, so it only drains its clients. */

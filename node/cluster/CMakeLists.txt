@@ -2,7 +2,7 @@
 strongroom_library(sr_cluster
     SOURCES bootstrap_port.c bootstrap_rules.c
         compactor.c join.c join_match.c join_server.c overview.c preference.c probe.c rejoin.c
-        replica_check.c replicas.c rules.c sealing.c member_health.c controller.c token.c zones.c
+        replica_check.c replicas.c restart_lock.c rules.c sealing.c member_health.c controller.c token.c zones.c
     LINK sr_datadir sr_peer sr_applier)
 # Their use of consensus is through headers: the daemon brings it.
 strongroom_library(sr_controller

@@ -96,7 +96,9 @@ static struct cluster after(const struct question *question, struct cluster clus
 static bool keeps_quorum(const struct question *question, const struct cluster *cluster)
 {
     struct cluster next = after(question, *cluster);
-    return survivable(&next) >= 0 || survivable(cluster) < 0;
+    /* Voters that are not healthy may still form a quorum, which a drain would end. */
+    return survivable(&next) >= 0 ||
+           (survivable(cluster) < 0 && question->action != SR_ACTION_DRAIN);
 }
 
 static int demanded(const struct question *question, const struct cluster *cluster)

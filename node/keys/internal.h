@@ -31,8 +31,7 @@ struct sr_rotation {
     uint64_t turn_epoch;    /* of the cluster record, when it was last looked at */
     uint64_t turn_since_ms; /* since when it has that epoch */
     bool has_turn;
-    uint64_t calm_after_ms; /* a member was down: no turn is taken before */
-    uint64_t ask_after_ms;  /* nor before this, because of: */
+    uint64_t ask_after_ms; /* the lock is not requested before this, because of: */
     struct sr_err refusal;
     uint64_t uses_saved;
 };
@@ -76,7 +75,8 @@ int sr_archive_secret_date(struct sr_rotation *rotation, struct sr_err *err);
 /* turn.c */
 /* SR_AGAIN: the cluster cannot spare this node now. Otherwise, with @take, the turn is ours. */
 int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err);
-/* Give up our turn, if we have it and serve again. Sets has_turn. */
+/* Release the restart lock if this node holds it, is caught up, and is not stopping. This also ends
+ * the lock of a drain. Sets has_turn. */
 void sr_turn_end(struct sr_rotation *rotation);
 
 /* uses.c: of the active data key. Saving needs `changing`. */

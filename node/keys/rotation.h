@@ -21,6 +21,7 @@ struct sr_rotation_options {
     struct sr_consensus *consensus;
     struct sr_proposer *proposer;
     const struct sr_controller *controller;
+    const atomic_bool *stopping; /* the node is shutting down */
     /* The state is resealed, and it is this node's turn: stop gracefully, and start again. Called
      * once, on the thread. */
     void (*on_resealed)(void *arg);

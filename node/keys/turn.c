@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Members that start anew by themselves take turns. The cluster record names whose turn it is, and
- * of two that ask at the same epoch only one gets it.
+ * Acquires the restart lock (node/cluster/restart_lock.h) for the restart that installs a new data
+ * key, and releases it after any planned stop.
  */
-#include "node/cluster/member_health.h"
+#include "node/cluster/restart_lock.h"
 #include "node/cluster/rules.h"
 #include "node/keys/internal.h"
 #include "storage/state/cluster.h"
 #include "storage/state/cluster_change.h"
 
-/* A member keeps its turn so long after its start: clients connect again meanwhile. */
+/* The lock is kept this long after a start, while clients reconnect. It is also kept this long
+ * after it was acquired, so that a drain has time to begin. */
 #define SETTLE_MS 2000
 /* A member that has not come back by then counts as any other that is down. It is longer than any
  * client.drain_timeout_ms. */
@@ -43,12 +44,11 @@ static int check_spare(struct sr_rotation *rotation, const Strongroom__ClusterRe
     if (age_ms > NEWS_MS_MAX || sr_cluster_member(record, self) == NULL) {
         return sr_err_set(err, SR_AGAIN, "no leader tells how the members are");
     }
-    sr_member_health(record, progress, count, members);
-    bool all_healthy = true;
-    bool is_one_down = false;
-    for (size_t i = 0; i < count; i++) {
-        is_one_down = is_one_down || !progress[i].up;
+    if (sr_removal_is_pending(record, progress, count)) {
+        return sr_rotation_outcome(SR_API_MEMBER_LEAVING, err);
     }
+    sr_restart_lock_health(record, progress, count, self, members);
+    bool all_healthy = true;
     for (size_t i = 0; i < record->n_members; i++) {
         if (members[i].id == self && !members[i].healthy) {
             return sr_err_set(err, SR_AGAIN, "this node has to catch up first");
@@ -58,59 +58,87 @@ static int check_spare(struct sr_rotation *rotation, const Strongroom__ClusterRe
     if (!all_healthy &&
         sr_rules_judge(members, record->n_members, SR_ACTION_DRAIN, self, "",
                        (int)rotation->config->cluster.zones_min, sentence) != SR_RULE_NONE) {
-        /* In a rolling restart the next member drains as soon as this one is back, and looks
-         * healthy meanwhile. */
-        if (is_one_down) {
-            rotation->calm_after_ms =
-                sr_rotation_now_ms() + rotation->config->client.drain_timeout_ms + NEWS_MS_MAX;
-        }
         return sr_err_set(err, SR_AGAIN, "the cluster cannot spare this node: %s", sentence);
     }
-    return sr_rotation_now_ms() < rotation->calm_after_ms
-               ? sr_err_set(err, SR_AGAIN, "a member has only just come back")
-               : SR_OK;
+    return SR_OK;
 }
 
-int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err)
+/* Get the membership, which the caller frees, and record when its epoch was first seen. */
+static int read_record(struct sr_rotation *rotation, Strongroom__ClusterRecord **ret,
+                       struct sr_err *err)
+{
+    int status = sr_store_cluster(rotation->options.store, ret, err);
+    if (status == SR_OK && (*ret)->epoch != rotation->turn_epoch) {
+        rotation->turn_epoch = (*ret)->epoch;
+        rotation->turn_since_ms = sr_rotation_now_ms();
+    }
+    return status;
+}
+
+/* SR_OK: this node may stop, according to the membership at rotation->turn_epoch. */
+static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
 {
     Strongroom__ClusterRecord *record = NULL;
-    uint64_t self = rotation->options.dir->member_id;
-    int status = sr_store_cluster(rotation->options.store, &record, err);
+    int status = read_record(rotation, &record, err);
     if (status != SR_OK) {
         return status;
     }
-    if (record->epoch != rotation->turn_epoch) {
-        rotation->turn_epoch = record->epoch;
-        rotation->turn_since_ms = sr_rotation_now_ms();
-    }
-    const Strongroom__MemberRecord *other = sr_cluster_member(record, record->restarting);
-    if (other != NULL && other->id != self &&
-        sr_rotation_now_ms() - rotation->turn_since_ms < TURN_MS_MAX) {
-        status = sr_err_set(err, SR_AGAIN, "it is the turn of %s", other->name);
+    const Strongroom__MemberRecord *holder =
+        sr_restart_lock_holder(record, rotation->options.dir->member_id);
+    if (atomic_load(rotation->options.stopping)) {
+        status = sr_rotation_outcome(SR_API_STOPPED, err);
+    } else if (holder != NULL && sr_rotation_now_ms() - rotation->turn_since_ms < TURN_MS_MAX) {
+        status = sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
     } else {
         status = sr_rotation_check_level(rotation, err) == SR_OK
                      ? check_spare(rotation, record, err)
                      : SR_AGAIN;
     }
-    if (status == SR_OK && take) {
-        status = propose(rotation, record->epoch, self, err);
-    }
     strongroom__cluster_record__free_unpacked(record, NULL);
     return status;
+}
+
+int sr_turn_ask(struct sr_rotation *rotation, bool take, struct sr_err *err)
+{
+    int status = check_restart(rotation, err);
+    if (status != SR_OK || !take) {
+        return status;
+    }
+    status = propose(rotation, rotation->turn_epoch, rotation->options.dir->member_id, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    /* A member that received SIGTERM before it saw our lock does not wait for us. Check again when
+     * the leader has had time to report it. */
+    (void)sr_clock_sleep(rotation->config->peer.election_timeout_ms, &rotation->stop);
+    return check_restart(rotation, err);
+}
+
+static bool is_caught_up(const struct sr_rotation *rotation)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].id == rotation->options.dir->member_id) {
+            return progress[i].caught_up && age_ms <= NEWS_MS_MAX;
+        }
+    }
+    return false;
 }
 
 void sr_turn_end(struct sr_rotation *rotation)
 {
     Strongroom__ClusterRecord *record = NULL;
-    struct sr_consensus_info info;
     struct sr_err err;
-    sr_consensus_info(rotation->options.consensus, &info);
-    if (sr_store_cluster(rotation->options.store, &record, &err) != SR_OK) {
+    if (read_record(rotation, &record, &err) != SR_OK) {
         return;
     }
+    uint64_t now_ms = sr_rotation_now_ms();
     rotation->has_turn = record->restarting == rotation->options.dir->member_id;
-    if (rotation->has_turn && !info.in_doubt && rotation->serves_ms != 0 &&
-        sr_rotation_now_ms() >= rotation->serves_ms + SETTLE_MS) {
+    if (rotation->has_turn && !atomic_load(rotation->options.stopping) && is_caught_up(rotation) &&
+        rotation->serves_ms != 0 && now_ms >= rotation->serves_ms + SETTLE_MS &&
+        now_ms >= rotation->turn_since_ms + SETTLE_MS) {
         (void)propose(rotation, record->epoch, 0, &err); /* or in the next round */
     }
     strongroom__cluster_record__free_unpacked(record, NULL);

@@ -359,7 +359,8 @@ static enum sr_api_error change_draft(struct sr_cluster_draft *draft,
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
         return sr_cluster_clear(draft, change->clear);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
-        draft->changed = draft->record.restarting != change->restarting;
+        /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
+        draft->changed = draft->record.restarting != 0 || change->restarting != 0;
         draft->record.restarting = change->restarting;
         return SR_API_NONE;
     default:

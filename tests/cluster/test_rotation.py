@@ -119,6 +119,25 @@ def test_all_keys_change_under_load(three, record_property):
         assert set(re.findall(r"node=\w+(?= former=)", str(entries))) == {"node=n1", "node=n2", "node=n3"}
 
 
+def test_planned_stops_wait_for_the_restart_lock(three):
+    rotating, drained, terminated = three.nodes
+    start(three)
+    fill(three, 2)
+    three.strongroom("drain", drained.name)
+    assert drained.wait_exit() == 0
+    three.strongroom("key", "rotate", "data", rotating.name, nodes=[rotating])
+    wait_for(lambda: f"{drained.name} holds the restart lock" in rotating.log(), "the rotation to wait")
+    terminated.process.terminate()
+    wait_for(lambda: "waiting for the restart lock" in terminated.log(), "the stop to wait")
+    three.put("quorum", "kept", nodes=[rotating])
+
+    drained.start()
+    assert terminated.wait_exit() == 0
+    assert "rule overridden" not in terminated.log() and "is in place" not in rotating.log()
+    terminated.start()
+    wait_for(lambda: "resealed state is in place" in rotating.log(), "the rotation to continue")
+
+
 @soak
 def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
     node, _, other = three.nodes

@@ -50,7 +50,11 @@ void sr_core_members_turn(struct sr_core *core);
 void sr_core_membership_turn(struct sr_core *core);
 /* On the leader: whether @member has answered within an election timeout. */
 bool sr_core_responds(struct sr_core *core, uint64_t member);
-/* On the leader: whether @member lacks little of our log. */
+/* Whether a quorum must not depend on @member although it responds: it is shutting down, its disk
+ * is full or stalled, or it cannot stand for election yet. Only the leader knows this of others. */
+bool sr_core_is_impaired(struct sr_core *core, uint64_t member);
+/* On the leader: whether @member responds, is not impaired, and lacks only a little of our log, all
+ * of which is in memory. */
 bool sr_core_caught_up(struct sr_core *core, uint64_t member);
 
 /* progress.c */

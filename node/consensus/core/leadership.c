@@ -125,7 +125,7 @@ static bool may_take_over(const struct sr_core *core, const struct sr_core_peer 
                           bool as_learner)
 {
     const struct sr_core_member *desired = sr_core_desired(core, peer->id);
-    return peer->up && sr_core_is_voter(core, peer->id) && desired != NULL &&
+    return peer->up && !peer->impaired && sr_core_is_voter(core, peer->id) && desired != NULL &&
            (desired->voter || as_learner);
 }
 

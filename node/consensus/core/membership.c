@@ -19,8 +19,8 @@
  *      meet. libraft checks only that its own log has no unfinished change.
  *   2. Before a change, this node has applied everything from before its election. Otherwise its
  *      list of desired members may be old, and a member that was removed would be added again.
- *   3. After a change of voters, a majority of them must answer us now. Otherwise the change could
- *      not be committed, and the cluster would stand still.
+ *   3. After a change of voters, a majority of them must be able to acknowledge entries now.
+ *      Otherwise the change could not be committed, and the cluster would stand still.
  *   4. A leader never takes its own vote. It transfers leadership, and the next leader does it.
  *   5. Before a change that leaves one or two voters, the leader has the cluster record on disk.
  *      Otherwise it might need the other voter after a crash, and not know who that is.
@@ -57,6 +57,16 @@ bool sr_core_responds(struct sr_core *core, uint64_t member)
            core->now_ms - peer->answered_ms < core->options.election_timeout_ms;
 }
 
+bool sr_core_is_impaired(struct sr_core *core, uint64_t member)
+{
+    if (member == core->options.self) {
+        return core->yielding || core->stepping_down || core->log_full || core->state_full ||
+               sr_core_log_hangs(core) ||
+               (!sr_core_rollback_may_stand(core) && !sr_core_leads(core));
+    }
+    return sr_core_responds(core, member) && sr_core_peer(core, member)->impaired;
+}
+
 bool sr_core_caught_up(struct sr_core *core, uint64_t member)
 {
     raft_index match = 0;
@@ -68,8 +78,19 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
         match == 0) {
         return false;
     }
-    return raft_last_index(&core->raft) - match <= CAUGHT_UP_ENTRIES &&
+    /* The marks cover only the log that we still have. A member whose last entry is no longer in
+     * memory may lack any amount, and may need a snapshot. */
+    return !sr_core_is_impaired(core, member) && sr_core_term_of(core, match) != 0 &&
+           raft_last_index(&core->raft) - match <= CAUGHT_UP_ENTRIES &&
            sr_marks_bytes_after(&core->marks, match) <= CAUGHT_UP_BYTES;
+}
+
+/* Whether @member could acknowledge a new entry soon. A mere lag is no obstacle. */
+static bool can_acknowledge(struct sr_core *core, uint64_t member)
+{
+    return member == core->options.self ||
+           (sr_core_responds(core, member) && !sr_core_is_impaired(core, member) &&
+            sr_core_peer(core, member)->catch_up.state != SR_CATCH_UP_SNAPSHOT);
 }
 
 /* Rule 3, as if @member had a vote (@votes) or had none. */
@@ -82,7 +103,7 @@ static bool majority_would_answer(struct sr_core *core, uint64_t member, bool vo
         const struct raft_server *server = &conf->servers[i];
         if (server->id == member ? votes : server->role == RAFT_VOTER) {
             voters++;
-            answering += sr_core_responds(core, server->id);
+            answering += can_acknowledge(core, server->id);
         }
     }
     return answering > voters / 2;

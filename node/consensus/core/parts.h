@@ -222,6 +222,7 @@ struct sr_core_peer {
     uint64_t hint;        /* its last index */
     uint64_t append_term; /* of the last AppendEntries it sent us */
     uint64_t answered_ms; /* when it last answered one of ours, in this term; 0: not yet */
+    bool impaired;        /* as reported in that response: see sr_core_is_impaired */
     /* The last success that we have answered to it (commits.c). */
     uint64_t accepted_term;
     uint64_t accepted_index;

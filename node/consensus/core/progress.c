@@ -84,7 +84,8 @@ static bool awaits_answers(struct sr_core *core)
         return false;
     }
     for (size_t i = 0; i < core->peer_count; i++) {
-        if (core->peers[i].up && !sr_core_caught_up(core, core->peers[i].id)) {
+        if (core->peers[i].up && !sr_core_caught_up(core, core->peers[i].id) &&
+            !sr_core_is_impaired(core, core->peers[i].id)) {
             return true;
         }
     }
@@ -96,7 +97,8 @@ static bool has_news(struct sr_core *core)
     for (size_t i = 0; i < core->progress.count; i++) {
         const struct sr_member_progress *told = &core->progress.members[i];
         if (told->up != sr_core_responds(core, told->id) ||
-            (!told->caught_up && sr_core_caught_up(core, told->id))) {
+            (told->caught_up ? sr_core_is_impaired(core, told->id)
+                             : sr_core_caught_up(core, told->id))) {
             return true;
         }
     }

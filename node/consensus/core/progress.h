@@ -19,7 +19,7 @@ struct sr_member_progress {
     uint64_t id;
     enum sr_role role;
     bool up;        /* the leader can talk to it */
-    bool caught_up; /* it has all or nearly all that is committed */
+    bool caught_up; /* it has nearly all of the log, and is not impaired (decision 0074) */
     bool set_back;  /* its log lacks what it once had: it has no vote until it has caught up */
     uint64_t match_index; /* it certainly has the log up to here */
     uint64_t image_bytes; /* of a snapshot that it is fetching */

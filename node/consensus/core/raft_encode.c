@@ -183,6 +183,7 @@ static void encode_append_result(struct sr_core *core, struct sr_core_peer *peer
     message.last_log_index = result->term > peer->append_term ? 0 : result->last_log_index;
     message.features = result->features;
     message.capacity = result->capacity;
+    message.impaired = sr_core_is_impaired(core, core->options.self);
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES_RESULT;
     envelope.append_entries_result = &message;

@@ -419,6 +419,9 @@ void sim_finish(struct sim *sim)
 {
     sim_heal(sim);
     sim_start_members(sim);
+    if (sim->rolls_back && sim->churn && !sim_run(sim, 30000, sim_has_leader)) {
+        sim_members_help_stranded(sim); /* a rolled-back voter may know none of the other voters */
+    }
     if (!sim_run(sim, 30000, sim_has_leader)) {
         sim_violate(sim, "no leader after healing");
         return;

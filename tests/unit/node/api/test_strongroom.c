@@ -181,11 +181,99 @@ static void expect_drained(struct test_call *test)
     assert_int_equal(stops, 1);
 }
 
+static uint64_t lock_holder(struct world *world)
+{
+    Strongroom__ClusterRecord *record = NULL;
+    assert_int_equal(sr_store_cluster(world->store, &record, &(struct sr_err){0}), SR_OK);
+    uint64_t holder = record->restarting;
+    release(record);
+    return holder;
+}
+
+static void set_lock_holder(struct world *world, uint64_t member)
+{
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
+    change.restarting = member;
+    apply_change(world, &change);
+}
+
+static void settle(struct world *world)
+{
+    commit(world);
+    turns(world);
+}
+
 static void drain_begins(void **state)
 {
     found(*state);
-    expect_drained(drain(*state, MEMBER_ID, false));
-    expect_drained(drain(*state, 0, false));
+    static const uint64_t ids[] = {MEMBER_ID, 0};
+    for (size_t i = 0; i < 2; i++) {
+        struct test_call *test = drain(*state, ids[i], false);
+        assert_int_equal(stops, 0);
+        settle(*state);
+        expect_drained(test);
+        assert_int_equal(lock_holder(*state), MEMBER_ID);
+    }
+}
+
+static void drain_loses_a_race_for_the_restart_lock(void **state)
+{
+    found(*state);
+    struct test_call *test = drain(*state, MEMBER_ID, false);
+    set_lock_holder(*state, 5);
+    settle(*state);
+    expect_status(caught_up(*state, test), SR_GRPC_FAILED_PRECONDITION,
+                  "strongroom: a holds the restart lock for a planned stop: try again later");
+    assert_int_equal(stops, 0);
+    assert_int_equal(lock_holder(*state), 5);
+}
+
+static void dead_lock_holder_does_not_block_a_safe_drain(void **state)
+{
+    found(*state);
+    static char names[2][2] = {"d", "e"};
+    static char addresses[2][16] = {"d.example:2380", "e.example:2380"};
+    for (size_t i = 0; i < 2; i++) { /* five voters in five zones */
+        Strongroom__MemberRecord member = member_of(10 + i, names[i], addresses[i], 0);
+        Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+        member.zone = names[i];
+        member.voter = true;
+        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
+        change.add = &member;
+        apply_change(*state, &change);
+        consensus.progress[consensus.progress_count++] = (struct sr_member_progress){
+            .id = member.id, .role = SR_ROLE_VOTER, .up = true, .caught_up = true};
+    }
+    set_lock_holder(*state, 5);
+    break_member(0);
+    struct test_call *test = drain(*state, MEMBER_ID, false);
+    settle(*state);
+    expect_drained(test);
+    assert_int_equal(lock_holder(*state), MEMBER_ID);
+}
+
+static void drain_does_not_rely_on_a_quarantined_member(void **state)
+{
+    Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    alarm.member_id = 5;
+    alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE;
+    change.raise = &alarm;
+    found(*state);
+    apply_change(*state, &change);
+    expect_status(drain(*state, MEMBER_ID, false), SR_GRPC_FAILED_PRECONDITION,
+                  "strongroom: draining b would leave 1 of 3 voters working, which is no majority: "
+                  "bring a back first");
+}
+
+static void drain_waits_for_a_removal(void **state)
+{
+    found(*state);
+    consensus.progress[consensus.progress_count++] =
+        (struct sr_member_progress){.id = 9, .role = SR_ROLE_VOTER};
+    expect_error(drain(*state, MEMBER_ID, false), SR_API_MEMBER_LEAVING);
 }
 
 static void drain_that_costs_the_majority_is_refused(void **state)
@@ -218,12 +306,6 @@ static struct test_call *add(struct world *world, char *name, char *zone, bool l
     request.peer_address = address;
     request.learner = learner;
     return call(world, "/strongroom.v1.Cluster/MemberAdd", &request.base);
-}
-
-static void settle(struct world *world)
-{
-    commit(world);
-    turns(world);
 }
 
 static void token_is_told_once_and_its_hash_is_kept(void **state)
@@ -355,6 +437,10 @@ int main(void)
         TEST(record_is_told),
         TEST(progress_is_told),
         TEST(drain_begins),
+        TEST(drain_loses_a_race_for_the_restart_lock),
+        TEST(dead_lock_holder_does_not_block_a_safe_drain),
+        TEST(drain_does_not_rely_on_a_quarantined_member),
+        TEST(drain_waits_for_a_removal),
         TEST(drain_that_costs_the_majority_is_refused),
         TEST(another_node_is_not_drained),
         TEST(token_is_told_once_and_its_hash_is_kept),

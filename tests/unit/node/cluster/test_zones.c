@@ -235,6 +235,9 @@ static void one_zone_at_a_time_is_drained(void **state)
     expect_refused("a", SR_ACTION_DRAIN, 1, SR_RULE_QUORUM,
                    "draining n1 would leave 0 of 1 voters working, which is no majority: add "
                    "voters in other zones first");
+    expect_refused("a- a- a", SR_ACTION_DRAIN, 3, SR_RULE_QUORUM,
+                   "draining n3 would leave 0 of 3 voters working, which is no majority: bring n1 "
+                   "and n2 back first");
     expect_allowed("a b c d*", SR_ACTION_DRAIN, 4);
     expect_allowed("a- b c d*", SR_ACTION_DRAIN, 4);
 }

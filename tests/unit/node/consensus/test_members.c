@@ -274,6 +274,71 @@ static void test_a_follower_beyond_the_log_starts_from_a_snapshot(void **state)
     finish();
 }
 
+/* Whether node @at has a report that @node is up, and whether it is @caught_up. */
+static bool is_reported(size_t at, size_t node, bool caught_up)
+{
+    struct sr_member_progress members[SR_MEMBERS_MAX];
+    uint64_t at_ms = 0;
+    size_t count = sr_core_progress(sim.nodes[at].core, members, &at_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].id == node + 1) {
+            return members[i].up && members[i].caught_up == caught_up;
+        }
+    }
+    return false;
+}
+
+static void test_a_follower_that_needs_a_snapshot_is_not_caught_up(void **state)
+{
+    (void)state;
+    short_log(3, 3, 100000);
+    size_t leader = sim_leader(&sim);
+    size_t away = (leader + 1) % 3;
+    write_some(leader, 1);
+    sim_crash(&sim, away);
+    write_some(leader, 100);
+    join(away);
+    for (int i = 0; i < 3000; i++) {
+        sim.nodes[away].snapshot_from = 0; /* the transfer does not finish */
+        sim.nodes[away].snapshot_at_ns = UINT64_MAX;
+        sim_run(&sim, 1, NULL);
+    }
+    assert_int_equal(sim.nodes[away].snapshots_installed, 0);
+    assert_true(is_reported(leader, away, false));
+    assert_true(sim_run(&sim, 5000, converged));
+    sim_run(&sim, 1500, NULL);
+    assert_true(is_reported(leader, away, true));
+    finish();
+}
+
+static void test_an_impaired_follower_is_not_caught_up(void **state)
+{
+    (void)state;
+    begin(3, 3, 0);
+    size_t leader = sim_leader(&sim);
+    size_t node = (leader + 1) % 3;
+    size_t other = (leader + 2) % 3;
+    write_some(leader, 1);
+    void (*const set_full[])(struct sr_core *, bool) = {sr_core_log_full, sr_core_state_full};
+    for (size_t i = 0; i < 4; i++) {
+        bool full = i % 2 == 0;
+        set_full[i / 2](sim.nodes[node].core, full);
+        sim_run(&sim, 400, NULL);
+        assert_true(is_reported(other, node, !full));
+    }
+    sim.nodes[node].disk_stuck = true;
+    write_some(leader, 1);
+    sim_run(&sim, SR_DISK_PATIENCE_MS + 1500, NULL);
+    assert_false(is_reported(other, node, true));
+    sim.nodes[node].disk_stuck = false;
+    sim_run(&sim, 1500, NULL);
+    assert_true(is_reported(other, node, true));
+    sr_core_yield(sim.nodes[node].core);
+    sim_run(&sim, 400, NULL);
+    assert_true(is_reported(other, node, false));
+    finish();
+}
+
 static void test_a_node_joins_with_a_snapshot(void **state)
 {
     (void)state;
@@ -583,6 +648,8 @@ int main(void)
         cmocka_unit_test(test_a_removal_waits_for_a_majority_that_answers),
         cmocka_unit_test(test_progress_is_known_everywhere),
         cmocka_unit_test(test_a_follower_beyond_the_log_starts_from_a_snapshot),
+        cmocka_unit_test(test_a_follower_that_needs_a_snapshot_is_not_caught_up),
+        cmocka_unit_test(test_an_impaired_follower_is_not_caught_up),
         cmocka_unit_test(test_a_node_joins_with_a_snapshot),
         cmocka_unit_test(test_a_hold_is_given_up),
         cmocka_unit_test(test_change_term),

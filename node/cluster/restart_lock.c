@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Combines the membership with the leader's progress report for decisions about planned stops.
+ */
+#include "node/cluster/restart_lock.h"
+
+#include "proto/rpc.pb-c.h"
+#include "storage/state/cluster_change.h"
+
+const Strongroom__MemberRecord *sr_restart_lock_holder(const Strongroom__ClusterRecord *record,
+                                                       uint64_t self)
+{
+    return record->restarting == self ? NULL : sr_cluster_member(record, record->restarting);
+}
+
+static bool is_quarantined(const Strongroom__ClusterRecord *record, uint64_t member)
+{
+    for (size_t i = 0; i < record->n_alarms; i++) {
+        if (record->alarms[i]->member_id == member &&
+            record->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void sr_restart_lock_health(const Strongroom__ClusterRecord *record,
+                            const struct sr_member_progress *progress, size_t count,
+                            uint64_t target, struct sr_zone_member *out)
+{
+    sr_member_health(record, progress, count, out);
+    for (size_t i = 0; i < record->n_members; i++) {
+        uint64_t id = out[i].id;
+        if ((id == record->restarting && id != target) || is_quarantined(record, id)) {
+            out[i].healthy = false;
+        }
+    }
+}
+
+bool sr_removal_is_pending(const Strongroom__ClusterRecord *record,
+                           const struct sr_member_progress *progress, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].role == SR_ROLE_VOTER &&
+            sr_cluster_member(record, progress[i].id) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
