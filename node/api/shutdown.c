@@ -64,8 +64,9 @@ void sr_leave(const struct sr_config *config, uint64_t self, struct sr_store *st
                "timeout_ms=%d reason=\"%s\"", LOCK_WAIT_MS, check.sentence);
         /* The leader reports this node as stopping, so no other planned stop starts meanwhile. */
         (void)sr_consensus_yield(consensus, 0);
+        atomic_bool never = false;
         for (int ms = 0; ms < LOCK_WAIT_MS && check.should_wait; ms += LOCK_POLL_MS) {
-            (void)sr_clock_sleep(LOCK_POLL_MS, &(atomic_bool){false});
+            (void)sr_clock_sleep(LOCK_POLL_MS, &never);
             check = check_stop(config, self, store, consensus);
         }
     }
