@@ -418,7 +418,7 @@ static bool change_twice(uint32_t guards_off, size_t d)
 {
     memset(cut, 0, sizeof(cut));
     memset(starved, 0, sizeof(starved));
-    begin(4, 5, guards_off);
+    begin(4, 5, guards_off | SR_GUARD_PROMOTION); /* or e would not get the entry first */
     become(0xf, 0x10, 0);
     join(4);
     assert_true(sim_run(&sim, 10000, settled));
