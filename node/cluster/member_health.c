@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "node/cluster/member_health.h"
 
+#include "proto/rpc.pb-c.h"
+
 static const struct sr_member_progress *find_progress(const struct sr_member_progress *progress,
                                                       size_t count, uint64_t id)
 {
@@ -10,6 +12,17 @@ static const struct sr_member_progress *find_progress(const struct sr_member_pro
         }
     }
     return NULL;
+}
+
+static bool is_quarantined(const Strongroom__ClusterRecord *record, uint64_t member)
+{
+    for (size_t i = 0; i < record->n_alarms; i++) {
+        if (record->alarms[i]->member_id == member &&
+            record->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void sr_member_health(const Strongroom__ClusterRecord *record,
@@ -23,7 +36,8 @@ void sr_member_health(const Strongroom__ClusterRecord *record,
                                          .name = member->name,
                                          .zone = member->zone,
                                          .voter = one != NULL && one->role == SR_ROLE_VOTER,
-                                         .healthy = one != NULL && one->up && one->caught_up};
+                                         .healthy = one != NULL && one->up && one->caught_up &&
+                                                    !is_quarantined(record, member->id)};
     }
 }
 

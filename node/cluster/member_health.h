@@ -10,7 +10,8 @@
 #include "node/consensus/core/progress.h"
 #include "proto/cluster.pb-c.h"
 
-/* Fill @out with one entry for each member of @record, in its order. Texts belong to @record. */
+/* Fill @out with one entry for each member of @record, in its order. A quarantined member is not
+ * healthy. Texts belong to @record. */
 void sr_member_health(const Strongroom__ClusterRecord *record,
                       const struct sr_member_progress *progress, size_t count,
                       struct sr_zone_member *out);

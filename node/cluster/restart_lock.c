@@ -4,7 +4,6 @@
  */
 #include "node/cluster/restart_lock.h"
 
-#include "proto/rpc.pb-c.h"
 #include "storage/state/cluster_change.h"
 
 const Strongroom__MemberRecord *sr_restart_lock_holder(const Strongroom__ClusterRecord *record,
@@ -13,25 +12,13 @@ const Strongroom__MemberRecord *sr_restart_lock_holder(const Strongroom__Cluster
     return record->restarting == self ? NULL : sr_cluster_member(record, record->restarting);
 }
 
-static bool is_quarantined(const Strongroom__ClusterRecord *record, uint64_t member)
-{
-    for (size_t i = 0; i < record->n_alarms; i++) {
-        if (record->alarms[i]->member_id == member &&
-            record->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void sr_restart_lock_health(const Strongroom__ClusterRecord *record,
                             const struct sr_member_progress *progress, size_t count,
                             uint64_t target, struct sr_zone_member *out)
 {
     sr_member_health(record, progress, count, out);
     for (size_t i = 0; i < record->n_members; i++) {
-        uint64_t id = out[i].id;
-        if ((id == record->restarting && id != target) || is_quarantined(record, id)) {
+        if (out[i].id == record->restarting && out[i].id != target) {
             out[i].healthy = false;
         }
     }

@@ -14,7 +14,7 @@ const Strongroom__MemberRecord *sr_restart_lock_holder(const Strongroom__Cluster
                                                        uint64_t self);
 
 /* Like sr_member_health, for a decision about stopping or removing the member @target (0: none).
- * Quarantined members are not healthy, and neither is the lock holder, unless it is @target. */
+ * The lock holder is not healthy, unless it is @target. */
 void sr_restart_lock_health(const Strongroom__ClusterRecord *record,
                             const struct sr_member_progress *progress, size_t count,
                             uint64_t target, struct sr_zone_member *out);
