@@ -125,7 +125,11 @@ static void ask_of_one(struct world *world, struct member *member, size_t at, bo
         change.remove = at + 1;
         change.keep_leaving = true;
     }
-    change.expected_epoch = world_chance(world, 2) ? world->roster.latest.epoch : 0;
+    /* These commands bypass the rules of node/api. Several unconditional removals that wait for a
+     * leader together could remove every member that has data. */
+    bool is_unconditional = (promote || !world->roster.has_raced) && world_chance(world, 2);
+    world->roster.has_raced |= is_unconditional && !promote;
+    change.expected_epoch = is_unconditional ? 0 : world->roster.latest.epoch;
     propose(world, member, &change);
 }
 

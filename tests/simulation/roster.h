@@ -23,8 +23,9 @@ struct roster_record {
 };
 
 struct roster {
-    bool changes; /* in this life */
-    bool leaving; /* nothing new is asked for */
+    bool changes;   /* in this life */
+    bool leaving;   /* nothing new is asked for */
+    bool has_raced; /* a removal was proposed without an expected epoch */
     size_t initial_members;
     uint64_t at_ns;
     uint64_t every_ns;
