@@ -163,7 +163,7 @@ def test_export_and_import(sr, tmp_path):
         return [{name: value for name, value in record.items() if "revision" not in name}
                 for record in sr.json("export", "e/")]
 
-    large = os.urandom(1536 * 1024 - 64)
+    large = os.urandom(1536 * 1024 - 64 - 11)  # the limit includes the request ID and its digest
     sr("import", "-", stdin=lines_of((f"e/{i:04}", "é" * (i % 200)) for i in range(3000)))
     sr("put", b"e/\xff", stdin=large)
     sr("put", "e/surrogate", stdin=b"\xed\xa0\x80")
