@@ -284,6 +284,14 @@ groups:
           summary: A revocation list expires within 2 days.
           description: "{{ $labels.member }} of {{ $labels.cluster }} needs a new list for its {{ $labels.port }} port."
           runbook_url: "docs/operations/alerts.md#strongroomrevocationlistends"
+      - alert: StrongroomCertificateCheckFailed
+        expr: strongroom_certificate_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Members or clients would reject a node's certificate.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} has TLS files that fail a check. Do not restart it."
+          runbook_url: "docs/operations/alerts.md#strongroomcertificatecheckfailed"
       - alert: StrongroomSealed
         expr: strongroom_sealed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: critical}

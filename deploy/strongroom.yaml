@@ -104,7 +104,7 @@ client:
     # New files are taken within seconds, here and on the other ports, without a restart.
     certificate: /etc/strongroom/tls/n1.crt # PEM chain, the node's own first
     private_key: /etc/strongroom/tls/n1.key # PEM, readable by its owner only
-    ca: /etc/strongroom/tls/ca.crt # PEM: who may come in; several CAs are fine
+    ca: /etc/strongroom/tls/ca.crt # PEM: trust anchors, roots or intermediates; several are fine
     # Revocation lists of those CAs, in PEM. Each port has these two fields. Default: no list.
     # crl: /etc/strongroom/tls/ca.crl
     # When a list has expired: refuse new connections with certificates of its CA, or only warn.

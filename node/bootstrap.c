@@ -102,8 +102,7 @@ static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
     if (sr_admin_start(&options, &bootstrap->admin, err) != SR_OK) {
         return sr_err_prefix(err, "admin port");
     }
-    struct sr_certificates_owner owner = {
-        .name = config->name, .renew_admin = renew_admin, .arg = bootstrap->admin};
+    struct sr_certificates_owner owner = {.renew_admin = renew_admin, .arg = bootstrap->admin};
     sr_certificates_start(bootstrap->certificates, &owner);
     return SR_OK;
 }

@@ -33,26 +33,28 @@ static int report(struct sr_err *first, const char *field, const char *text)
     return 1;
 }
 
-/* @name: what the certificate must name, on the port for peers; otherwise NULL. Only there the CA
- * must be the node's own. */
-static int check_tls(struct sr_err *first, const char *field, const struct sr_config_tls *paths,
-                     const char *name)
+static int check_tls(struct sr_err *first, const struct sr_config *config, enum sr_port port,
+                     enum sr_preflight_depth depth)
 {
-    struct sr_tls_files files = sr_tls_files_of(paths);
+    struct sr_tls_files files = sr_renewal_files(config, port);
     struct sr_err err = {0};
     struct sr_tls_bundle *bundle = NULL;
+    struct sr_tls_faults faults;
+    char field[16];
+    (void)snprintf(field, sizeof(field), "%s.tls", sr_port_name(port));
     if (sr_tls_bundle_load(&files, &bundle, &err) != SR_OK) {
         return report(first, field, err.text);
     }
-    int found = 0;
-    const char *fault = name != NULL ? sr_tls_bundle_chain_fault(bundle) : NULL;
-    if (fault != NULL) {
-        sr_err_set(&err, SR_REFUSED, "the CA refuses the certificate: %s", fault);
-        found += report(first, field, err.text);
-    }
-    fault = sr_tls_bundle_fault(bundle, name);
+    sr_tls_bundle_faults(bundle, &faults);
     sr_tls_bundle_free(bundle);
-    return fault == NULL ? found : found + report(first, field, fault);
+    if (depth < SR_PREFLIGHT_STORAGE) { /* a reload must accept a list that revokes this node */
+        faults.of[SR_TLS_FAULT_REVOKED].status = SR_OK;
+    }
+    int found = 0;
+    for (size_t i = 0; i < SR_TLS_FAULT_COUNT; i++) {
+        found += faults.of[i].status == SR_OK ? 0 : report(first, field, faults.of[i].text);
+    }
+    return found;
 }
 
 /* It binds and does not listen, so a node that starts at this moment still gets the port. */
@@ -194,10 +196,10 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
 {
     int found = check_writable(first, config->data_dir);
     found += check_data(first, config, depth);
-    found += check_tls(first, "client.tls", &config->client.tls, NULL);
-    found += check_tls(first, "peer.tls", &config->peer.tls, config->name);
+    found += check_tls(first, config, SR_PORT_CLIENT, depth);
+    found += check_tls(first, config, SR_PORT_PEER, depth);
     if (config->admin.tls != NULL) {
-        found += check_tls(first, "admin.tls", config->admin.tls, NULL);
+        found += check_tls(first, config, SR_PORT_ADMIN, depth);
     }
     if (config->offsite != NULL) {
         found += check_offsite(first, config->offsite);

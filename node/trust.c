@@ -62,9 +62,7 @@ static int renew_admin(void *arg, struct sr_tls_bundle *bundle, struct sr_err *e
 
 void sr_node_watch_trust(struct sr_node *node)
 {
-    struct sr_certificates_owner owner = {.name = node->config->name,
-                                          .renew_admin = renew_admin,
-                                          .on_taken = note_bundle,
-                                          .arg = node};
+    struct sr_certificates_owner owner = {
+        .renew_admin = renew_admin, .on_taken = note_bundle, .arg = node};
     sr_certificates_start(node->certificates, &owner);
 }

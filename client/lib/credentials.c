@@ -99,6 +99,8 @@ static int fill_context(const struct credentials *credentials, SSL_CTX *context,
     }
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION); /* for etcd 3.4; our nodes have 1.3 */
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    /* Every trusted certificate is an anchor, even if it is not self-signed. */
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_read_ahead(context, 1);

@@ -65,6 +65,9 @@ static void put_certificates(const struct sr_admin_options *node, struct sr_buf 
     struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
     size_t count = node->certificates == NULL ? 0 : sr_certificates_ends(node->certificates, ends);
     if (count > 0) {
+        sr_exposition_single(page, "certificate_check_failed",
+                             "1 while new TLS files are rejected, or those in use fail a check.",
+                             SR_FAMILY_GAUGE, sr_certificates_are_failing(node->certificates));
         sr_exposition_header(page, "certificate_days_left",
                              "Days until a certificate of this node ends; negative: since it has.",
                              SR_FAMILY_GAUGE);

@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -22,6 +23,9 @@
 struct port {
     struct sr_tls_port *tls;
     char complaint[SR_ERR_TEXT_MAX]; /* the last failure that was logged */
+    bool has_passed;          /* the bundle in use has no fault, so it is not checked again */
+    atomic_bool has_fault;    /* in the bundle in use */
+    atomic_bool has_rejected; /* the files on disk */
 };
 
 struct sr_certificates {
@@ -131,6 +135,8 @@ static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
     }
     sr_tls_port_set(port->tls, sr_tls_bundle_reference(bundle));
     port->complaint[0] = '\0';
+    port->has_rejected = false;
+    port->has_passed = false;
     if (changed) {
         certificates->warned_day = 0;
         sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
@@ -152,7 +158,7 @@ int sr_certificates_replace(struct sr_certificates *certificates,
     for (size_t i = 0; i < SR_PORT_COUNT && status == SR_OK; i++) {
         if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
             struct sr_tls_bundle *old = sr_tls_port_get(certificates->ports[i].tls);
-            status = sr_tls_bundle_check_lists(old, bundles[i], err);
+            status = sr_tls_bundle_check_switch(old, bundles[i], true, err);
             sr_tls_bundle_free(old);
         }
     }
@@ -165,20 +171,6 @@ int sr_certificates_replace(struct sr_certificates *certificates,
     return status;
 }
 
-/* A mistake must not reach all nodes at once (decision 0035). */
-static int check_no_worse(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
-                          const char *name, struct sr_err *err)
-{
-    const char *fault =
-        sr_tls_bundle_chain_fault(old) == NULL ? sr_tls_bundle_chain_fault(fresh) : NULL;
-    if (fault == NULL && sr_tls_bundle_fault(old, name) == NULL) {
-        fault = sr_tls_bundle_fault(fresh, name);
-    }
-    return fault == NULL ? SR_OK
-                         : sr_err_set(err, SR_REFUSED, "certificate %s: %s",
-                                      sr_tls_bundle_files(fresh)->certificate, fault);
-}
-
 /* Certificate and key are written one after the other, so at first they may not fit each other.
  * Then the port keeps what it has, and we try again next time. */
 static void renew_if_changed(struct sr_certificates *certificates, enum sr_port which)
@@ -187,12 +179,11 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
     struct sr_tls_bundle *old = sr_tls_port_get(port->tls);
     struct sr_tls_bundle *fresh = NULL;
     struct sr_err err = {0};
-    const char *name = which == SR_PORT_PEER ? certificates->owner.name : NULL;
     bool is_current = !sr_tls_bundle_is_stale(old) ||
                       (sr_tls_bundle_load(sr_tls_bundle_files(old), &fresh, &err) == SR_OK &&
-                       sr_tls_bundle_check_lists(old, fresh, &err) == SR_OK &&
-                       check_no_worse(old, fresh, name, &err) == SR_OK &&
+                       sr_tls_bundle_check_switch(old, fresh, false, &err) == SR_OK &&
                        take_bundle(certificates, which, fresh, &(bool){false}, &err) == SR_OK);
+    port->has_rejected = !is_current;
     if (!is_current && strcmp(err.text, port->complaint) != 0) {
         (void)snprintf(port->complaint, sizeof(port->complaint), "%s", err.text);
         sr_log(SR_LOG_WARN, "certificates", "new files cannot be used yet, going on with the old",
@@ -202,12 +193,46 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
     sr_tls_bundle_free(old);
 }
 
+/* At startup there are no older files to keep. The node runs with a bad certificate, so that it can
+ * report the fault and load the corrected files. */
+static void check_in_use(struct port *port, enum sr_port which)
+{
+    struct sr_tls_faults faults;
+    struct sr_tls_bundle *bundle = sr_tls_port_get(port->tls);
+    sr_tls_bundle_faults(bundle, &faults);
+    sr_tls_bundle_free(bundle);
+    size_t first = 0;
+    while (first < SR_TLS_FAULT_COUNT && faults.of[first].status == SR_OK) {
+        first++;
+    }
+    port->has_passed = first == SR_TLS_FAULT_COUNT;
+    if (!port->has_passed && !port->has_fault) {
+        sr_log(SR_LOG_ERROR, "certificates", "members or clients will reject the files in use",
+               "port=%s reason=\"%s\"", sr_port_name(which), faults.of[first].text);
+    }
+    port->has_fault = !port->has_passed;
+}
+
+bool sr_certificates_are_failing(const struct sr_certificates *certificates)
+{
+    bool is_failing = false;
+    for (size_t i = 0; i < SR_PORT_COUNT; i++) {
+        is_failing |= certificates->ports[i].has_fault || certificates->ports[i].has_rejected;
+    }
+    return is_failing;
+}
+
 void sr_certificates_look(struct sr_certificates *certificates)
 {
     pthread_mutex_lock(&certificates->changing);
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
-        if (certificates->ports[i].tls != NULL) {
-            renew_if_changed(certificates, i);
+        struct port *port = &certificates->ports[i];
+        if (port->tls == NULL) {
+            continue;
+        }
+        renew_if_changed(certificates, i);
+        if (!port->has_passed) {
+            check_in_use(port, i);
         }
     }
     warn_daily(certificates);

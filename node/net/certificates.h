@@ -37,7 +37,6 @@ int sr_certificates_replace(struct sr_certificates *certificates,
 void sr_certificates_look(struct sr_certificates *certificates);
 
 struct sr_certificates_owner {
-    const char *name; /* that the certificate of the peer port must have; borrowed */
     /* The admin port has another TLS library, and must be told. If this fails, it keeps what it
      * has. */
     int (*renew_admin)(void *arg, struct sr_tls_bundle *bundle, struct sr_err *err);
@@ -50,6 +49,10 @@ void sr_certificates_start(struct sr_certificates *certificates,
                            const struct sr_certificates_owner *owner);
 void sr_certificates_stop(struct sr_certificates *certificates);
 void sr_certificates_free(struct sr_certificates *certificates); /* NULL is fine */
+
+/* Whether a port has rejected its new files, or uses a certificate that fails a check. Any thread.
+ */
+bool sr_certificates_are_failing(const struct sr_certificates *certificates);
 
 struct sr_certificate_end {
     const char *port;

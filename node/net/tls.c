@@ -105,6 +105,8 @@ void sr_tls_set_rules(SSL_CTX *ctx)
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_verify_depth(ctx, VERIFY_DEPTH_MAX);
+    /* Every certificate in `ca` is a trust anchor, even if it is not self-signed. */
+    sr_check(X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN) == 1);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_cert_verify_callback(ctx, verify_other_side, NULL);
     SSL_CTX_set_alpn_select_cb(ctx, select_alpn, NULL);
@@ -113,6 +115,29 @@ void sr_tls_set_rules(SSL_CTX *ctx)
     static const unsigned char id[] = "strongroom";
     sr_check(SSL_CTX_set_session_id_context(ctx, id, sizeof(id) - 1) == 1);
     SSL_CTX_set_timeout(ctx, SESSION_LIFETIME_S);
+}
+
+int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, int purpose,
+                  STACK_OF(X509) * *ret_path)
+{
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    sr_check(check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(bundle->ctx),
+                                                  sk_X509_value(chain, 0), chain) == 1);
+    X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(check);
+    sr_check(X509_VERIFY_PARAM_set1(rules, SSL_CTX_get0_param(bundle->ctx)) == 1);
+    X509_VERIFY_PARAM_set_auth_level(rules, SSL_CTX_get_security_level(bundle->ctx));
+    sr_check(purpose == 0 || X509_STORE_CTX_set_purpose(check, purpose) == 1);
+    int result = X509_V_OK;
+    if (X509_verify_cert(check) != 1) {
+        result = X509_STORE_CTX_get_error(check);
+        result = result == X509_V_OK ? X509_V_ERR_UNSPECIFIED : result;
+    } else if (ret_path != NULL) {
+        *ret_path = X509_STORE_CTX_get1_chain(check);
+        sr_check(*ret_path != NULL);
+    }
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return result;
 }
 
 static int tls_new(const struct sr_tls_files *files, const char *alpn, bool is_server,

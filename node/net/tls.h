@@ -7,6 +7,7 @@
 #define SR_NODE_NET_TLS_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "base/err.h"
 
@@ -15,9 +16,13 @@ struct sr_tls; /* any thread may use it */
 struct sr_tls_files {
     const char *certificate; /* PEM chain, the node's own first */
     const char *private_key; /* PEM; a file that others may read is refused */
-    const char *ca;          /* PEM: who issues the certificates that are accepted */
+    const char *ca;          /* PEM: the trust anchors, roots or intermediates */
     const char *crl;         /* PEM: revocation lists of those CAs; NULL: none */
     bool crl_warns;          /* an expired list does not refuse all certificates of its CA */
+    /* What the other side expects of the certificate. Only sr_tls_bundle_faults uses these. */
+    const char *member;       /* peer port: the member's name; otherwise NULL */
+    char *const *client_urls; /* client port: where clients reach this node */
+    size_t client_url_count;
     /* If set, no file is read: contexts follow what this port has loaded (tls_bundle.h). It must
      * outlive them. */
     struct sr_tls_port *port;

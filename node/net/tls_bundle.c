@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "node/net/tls_internal.h"
 
 static void stamp_files(char *const paths[TLS_FILE_COUNT], struct tls_stamp out[TLS_FILE_COUNT])
@@ -48,6 +47,18 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
     return sr_tls_load_lists(bundle, err);
 }
 
+static void copy_names(struct sr_tls_bundle *bundle, const struct sr_tls_files *files)
+{
+    bundle->member = files->member == NULL ? NULL : sr_strdup(files->member);
+    bundle->client_urls = sr_zalloc((files->client_url_count + 1) * sizeof(char *));
+    for (size_t i = 0; i < files->client_url_count; i++) {
+        bundle->client_urls[i] = sr_strdup(files->client_urls[i]);
+    }
+    bundle->files.member = bundle->member;
+    bundle->files.client_urls = bundle->client_urls;
+    bundle->files.client_url_count = files->client_url_count;
+}
+
 int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **ret,
                        struct sr_err *err)
 {
@@ -60,6 +71,7 @@ int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **
     bundle->files.ca = bundle->paths[2] = sr_strdup(files->ca);
     bundle->files.crl = bundle->paths[3] = files->crl == NULL ? NULL : sr_strdup(files->crl);
     bundle->files.crl_warns = files->crl_warns;
+    copy_names(bundle, files);
     stamp_files(bundle->paths, bundle->stamps); /* first, so that no change is missed */
     int status = read_bundle(bundle, err);
     if (status != SR_OK) {
@@ -89,6 +101,11 @@ void sr_tls_bundle_free(struct sr_tls_bundle *bundle)
     for (size_t i = 0; i < TLS_FILE_COUNT; i++) {
         sr_free(bundle->paths[i]);
     }
+    for (size_t i = 0; i < bundle->files.client_url_count; i++) {
+        sr_free(bundle->client_urls[i]);
+    }
+    sr_free(bundle->client_urls);
+    sr_free(bundle->member);
     sr_free(bundle);
 }
 
@@ -122,38 +139,6 @@ bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bun
     }
     return same && are_same_certificates(a->chain, b->chain) &&
            are_same_certificates(a->cas, b->cas);
-}
-
-/* ---- Faults ---- */
-
-const char *sr_tls_bundle_chain_fault(const struct sr_tls_bundle *bundle)
-{
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    sr_check(check != NULL &&
-             X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(bundle->ctx),
-                                 sk_X509_value(bundle->chain, 0), bundle->chain) == 1);
-    (void)X509_verify_cert(check);
-    int verdict = X509_STORE_CTX_get_error(check);
-    X509_STORE_CTX_free(check);
-    ERR_clear_error();
-    return verdict == X509_V_OK ? NULL : X509_verify_cert_error_string(verdict);
-}
-
-const char *sr_tls_bundle_fault(const struct sr_tls_bundle *bundle, const char *name)
-{
-    X509 *own = sk_X509_value(bundle->chain, 0);
-    if (X509_cmp_current_time(X509_get0_notAfter(own)) < 0 ||
-        X509_cmp_current_time(X509_get0_notBefore(own)) > 0) {
-        return "the certificate is not valid now: renew it, or set the clock";
-    }
-    if (name != NULL && !sr_tls_has_dns_name(own, name)) {
-        return "the certificate does not name this node";
-    }
-    if (!bundle->files.crl_warns &&
-        sr_tls_bundle_ends(bundle).crl <= (int64_t)(sr_clock_wall_ms() / 1000)) {
-        return "a revocation list has expired: write a new one, or set crl_expired to warn";
-    }
-    return NULL;
 }
 
 /* ---- Ports ---- */

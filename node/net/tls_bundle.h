@@ -27,17 +27,34 @@ bool sr_tls_bundle_is_stale(const struct sr_tls_bundle *bundle);
 /* Whether both have the same certificates, lists and rules, wherever they were read from. */
 bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bundle *b);
 
-/* Why the CAs of @bundle refuse its own certificate, as a static text; or NULL. */
-const char *sr_tls_bundle_chain_fault(const struct sr_tls_bundle *bundle);
-/* Why @bundle keeps connections from being made now, whatever its CAs are, as a static text; or
- * NULL. @name, unless NULL, is a DNS name that its certificate must have. */
-const char *sr_tls_bundle_fault(const struct sr_tls_bundle *bundle, const char *name);
+/* Reasons why members or clients would reject a port. */
+enum sr_tls_fault {
+    SR_TLS_FAULT_DATES,        /* a certificate of the chain is not valid now */
+    SR_TLS_FAULT_USAGE,        /* it lacks serverAuth, or on the peer port clientAuth */
+    SR_TLS_FAULT_KEY,          /* TLS 1.3 cannot use its key */
+    SR_TLS_FAULT_NAME,         /* it lacks the member's name, or the host of a client URL */
+    SR_TLS_FAULT_UNTRUSTED,    /* peer port only: the port's own CAs reject it */
+    SR_TLS_FAULT_LIST_EXPIRED, /* an expired revocation list rejects all connections */
+    SR_TLS_FAULT_REVOKED,      /* the port's own lists name it */
+    SR_TLS_FAULT_COUNT,
+};
+struct sr_tls_faults {
+    struct sr_err of[SR_TLS_FAULT_COUNT]; /* SR_OK: that check has passed */
+};
+/* Runs the checks that members and clients will run on the certificate of @bundle (decision 0075).
+ * Takes milliseconds. */
+void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faults *ret);
+/* SR_REFUSED: @fresh has an older list or a fault that @old does not have, or members that still
+ * use files like @old could not connect to it. @is_requested: an operator has asked for the switch,
+ * on all nodes. */
+int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
+                               bool is_requested, struct sr_err *err);
 /* SR_REFUSED: @fresh has lists, but for a CA that stays it has none, or an older one than @old. */
 int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                               struct sr_err *err);
 /* Whether its lists name its own certificate. */
 bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle);
-/* Whether the revocation lists let in who shows the @count DER certificates of @chain. */
+/* Whether the CAs and lists accept a client that presents the @count DER certificates of @chain. */
 bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
                           size_t count);
 

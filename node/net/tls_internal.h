@@ -25,7 +25,9 @@ struct tls_stamp {
 struct sr_tls_bundle {
     atomic_uint references;
     char *paths[TLS_FILE_COUNT];
-    struct sr_tls_files files; /* points into paths */
+    struct sr_tls_files files; /* points into paths, member, and client_urls */
+    char *member;
+    char **client_urls;
     struct tls_stamp stamps[TLS_FILE_COUNT];
     SSL_CTX *ctx; /* for both sides; it has ticket keys of its own */
     STACK_OF(X509) * chain;
@@ -62,6 +64,12 @@ SSL *sr_tls_session(struct sr_tls *tls);
 
 /* Give @ctx the versions, suites and callbacks of all our connections. */
 void sr_tls_set_rules(SSL_CTX *ctx);
+
+/* Verifies @chain, leaf first, as a handshake would with the CAs of @bundle, for an X509_PURPOSE_*
+ * or 0. Returns X509_V_OK or the reason. Ignores revocation lists. If the chain is valid and
+ * @ret_path is not NULL, it gets the path to the anchor: free it with sk_X509_pop_free. */
+int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, int purpose,
+                  STACK_OF(X509) * *ret_path);
 
 /* tls_revocation.c */
 /* Read the lists of @bundle, whose certificates are there. */

@@ -37,6 +37,57 @@ static X509 *find_issuer(const struct sr_tls_bundle *bundle, X509_CRL *list)
     return signer;
 }
 
+/* Whether @extensions has a critical one that is not among @known, which ends with NID_undef. */
+static bool has_unknown_critical(const STACK_OF(X509_EXTENSION) * extensions, const int *known)
+{
+    for (int i = 0; i < sk_X509_EXTENSION_num(extensions); i++) {
+        X509_EXTENSION *extension = sk_X509_EXTENSION_value(extensions, i);
+        const int *nid = known;
+        while (*nid != NID_undef && *nid != OBJ_obj2nid(X509_EXTENSION_get_object(extension))) {
+            nid++;
+        }
+        if (*nid == NID_undef && X509_EXTENSION_get_critical(extension)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* step-ca limits its list to end-entity certificates, which are all that it issues. */
+static bool has_full_scope(const X509_CRL *list)
+{
+    int found = 0; /* -1: there is no such extension */
+    ISSUING_DIST_POINT *point =
+        X509_CRL_get_ext_d2i(list, NID_issuing_distribution_point, &found, NULL);
+    bool is_full = point == NULL ? found == -1
+                                 : point->onlyCA <= 0 && point->onlyattr <= 0 &&
+                                       point->indirectCRL <= 0 && point->onlysomereasons == NULL;
+    ISSUING_DIST_POINT_free(point);
+    return is_full;
+}
+
+/* Why @list cannot be used as the complete list of its issuer (RFC 5280, 5.2 and 5.3), or NULL. */
+static const char *check_extensions(X509_CRL *list)
+{
+    static const int of_lists[] = {NID_authority_key_identifier, NID_crl_number,
+                                   NID_issuing_distribution_point, NID_undef};
+    static const int of_entries[] = {NID_crl_reason, NID_undef};
+    if (X509_CRL_get_ext_by_NID(list, NID_delta_crl, -1) >= 0) {
+        return "it is a delta list: use the CA's complete list";
+    }
+    if (!has_full_scope(list)) {
+        return "its issuing distribution point makes it partial or indirect: use the CA's complete "
+               "list";
+    }
+    bool is_unknown = has_unknown_critical(X509_CRL_get0_extensions(list), of_lists);
+    STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(list);
+    for (int i = 0; !is_unknown && i < sk_X509_REVOKED_num(entries); i++) {
+        is_unknown = has_unknown_critical(
+            X509_REVOKED_get0_extensions(sk_X509_REVOKED_value(entries, i)), of_entries);
+    }
+    return is_unknown ? "it has an unsupported critical extension" : NULL;
+}
+
 /* Returns what is wrong with @file, or NULL. */
 static const char *read_lists(struct sr_tls_bundle *bundle, BIO *file)
 {
@@ -45,7 +96,13 @@ static const char *read_lists(struct sr_tls_bundle *bundle, BIO *file)
         sr_check(sk_X509_CRL_push(bundle->lists, list) > 0);
         X509 *signer = find_issuer(bundle, list);
         if (signer == NULL) {
-            return "no CA of this port has signed it: take the list out, or add its issuer to ca";
+            return "no CA of this port has signed it: remove the list, or append its issuer to "
+                   "the certificate file";
+        }
+        const char *fault = check_extensions(list);
+        if (fault != NULL) {
+            ERR_clear_error();
+            return fault;
         }
         sr_check(sk_X509_push(bundle->list_issuers, signer) > 0);
         /* The first look-up sorts the list. Do that before other threads see it. */
@@ -119,7 +176,7 @@ static bool has_expired(const X509_CRL *list)
     return end != NULL && sr_tls_seconds(end) <= (int64_t)(sr_clock_wall_ms() / 1000);
 }
 
-int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
+static int check_path(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
 {
     int verdict = X509_V_OK;
     for (int i = 0; i < sk_X509_CRL_num(bundle->lists); i++) {
@@ -138,6 +195,35 @@ int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * ch
             }
         }
     }
+    return verdict;
+}
+
+/* Appends the issuers of the last certificate in @path that are among @known. */
+static void extend_path(STACK_OF(X509) * path, STACK_OF(X509) * known)
+{
+    for (int i = 0; i < sk_X509_num(known); i++) {
+        X509 *ca = sk_X509_value(known, i);
+        if (X509_check_issued(ca, sk_X509_value(path, sk_X509_num(path) - 1)) == X509_V_OK &&
+            sk_X509_find(path, ca) < 0) {
+            sr_check(sk_X509_push(path, ca) > 0);
+            i = -1; /* the file may have any order */
+        }
+    }
+}
+
+/* A verified chain ends at the first anchor, and that of a resumed session at the leaf. A list may
+ * revoke a CA above that. */
+int sr_tls_lists_verdict(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
+{
+    if (sk_X509_CRL_num(bundle->lists) == 0) {
+        return X509_V_OK;
+    }
+    STACK_OF(X509) *path = sk_X509_new_null();
+    sr_check(path != NULL && X509_add_certs(path, chain, X509_ADD_FLAG_DEFAULT) == 1);
+    extend_path(path, bundle->cas);
+    extend_path(path, bundle->chain);
+    int verdict = check_path(bundle, path);
+    sk_X509_free(path);
     return verdict;
 }
 
@@ -161,6 +247,16 @@ static bool is_anchored(const struct sr_tls_bundle *bundle, X509 *top)
     return found;
 }
 
+/* The anchor may have moved down the chain, from a root to an intermediate. */
+static bool has_anchor(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
+{
+    bool found = false;
+    for (int i = sk_X509_num(chain) - 1; !found && i >= 0; i--) {
+        found = is_anchored(bundle, sk_X509_value(chain, i));
+    }
+    return found;
+}
+
 int sr_tls_peer_verdict(const SSL *ssl)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);
@@ -173,7 +269,7 @@ int sr_tls_peer_verdict(const SSL *ssl)
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
     int verdict = sr_tls_lists_verdict(bundle, chain);
     if (verdict != X509_V_ERR_CERT_REVOKED && SSL_get_SSL_CTX(ssl) != bundle->ctx &&
-        !is_anchored(bundle, sk_X509_value(chain, sk_X509_num(chain) - 1))) {
+        !has_anchor(bundle, chain)) {
         verdict = X509_V_ERR_CERT_UNTRUSTED;
     }
     sr_tls_bundle_free(bundle);
@@ -210,24 +306,18 @@ enum sr_tls_standing sr_tls_review(const SSL *ssl, struct tls_review *review)
 bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
                           size_t count)
 {
-    if (sk_X509_CRL_num(bundle->lists) == 0) {
-        return true;
-    }
     STACK_OF(X509) *shown = sk_X509_new_null();
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    sr_check(shown != NULL && check != NULL);
+    STACK_OF(X509) *path = NULL;
+    sr_check(shown != NULL);
     bool good = count > 0;
     for (size_t i = 0; good && i < count; i++) {
         const uint8_t *at = chain[i].data;
         X509 *certificate = d2i_X509(NULL, &at, (long)chain[i].size);
         good = certificate != NULL && sk_X509_push(shown, certificate) > 0;
     }
-    good = good &&
-           X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(bundle->ctx), sk_X509_value(shown, 0),
-                               shown) == 1 &&
-           X509_verify_cert(check) == 1 &&
-           sr_tls_lists_verdict(bundle, X509_STORE_CTX_get0_chain(check)) == X509_V_OK;
-    X509_STORE_CTX_free(check);
+    good = good && sr_tls_verify(bundle, shown, X509_PURPOSE_SSL_CLIENT, &path) == X509_V_OK &&
+           sr_tls_lists_verdict(bundle, path) == X509_V_OK;
+    sk_X509_pop_free(path, X509_free);
     sk_X509_pop_free(shown, X509_free);
     ERR_clear_error();
     return good;

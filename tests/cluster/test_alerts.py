@@ -70,6 +70,7 @@ CASES = {
     "CertificateEnds": (1, "certificate_days_left", "29", "30", {}),
     "CertificateEndsNow": (1, "certificate_days_left", "6", "7", {}),
     "RevocationListEnds": (1, 'certificate_days_left,certificate="crl"', "1", "2", {}),
+    "CertificateCheckFailed": (11, "certificate_check_failed", "1", "1 0", {}),
     "Sealed": (1, "sealed", "1", "0", {}),
     "ReloadRefused": (1, "reload_refused", "1", "0", {}),
     "FloodOfConnections": (11, "client_handshakes_failed_total", "0+6000", "0+60", {}),
