@@ -97,7 +97,7 @@ cluster:
   # feature_level: 7
 
 # The port for clients: gRPC over HTTP/2 over TLS 1.3. A certificate of the CA is required of them;
-# its common name is who they are.
+# its common name identifies them, or without one its SPIFFE ID, also in administrators and sealers.
 client:
   listen: 0.0.0.0:2379 # required
   tls: # required

@@ -118,7 +118,7 @@ enum sr_grpc_code {
     X(MEMBER_NOT_THERE, FAILED_PRECONDITION,                                                       \
       "strongroom: the member does not answer at the new address: start it there first")           \
     X(NOT_ADMINISTRATOR, PERMISSION_DENIED,                                                        \
-      "strongroom: only those in cluster.administrators may do this, and the common name of this " \
+      "strongroom: only those in cluster.administrators may do this, and the identity in this "    \
       "certificate is not among them")                                                             \
     X(LEASE_EXISTS, FAILED_PRECONDITION, "etcdserver: lease already exists")                       \
     X(LEASE_TTL_TOO_LARGE, OUT_OF_RANGE, "etcdserver: too large lease TTL")                        \
@@ -143,7 +143,8 @@ enum sr_grpc_code {
     X(USERS_FULL, RESOURCE_EXHAUSTED,                                                              \
       "strongroom: users, roles and permissions take more than 768 KiB together")                  \
     X(USER_NAME_TOO_LONG, INVALID_ARGUMENT,                                                        \
-      "strongroom: the name of a user or role is longer than 64 bytes")                            \
+      "strongroom: the name of a user or role is longer than 64 bytes (255 for a SPIFFE ID "       \
+      "without a password)")                                                                       \
     X(HASH_INVALID, INVALID_ARGUMENT,                                                              \
       "strongroom: hashedPassword is not the base64 of a bcrypt string of cost 4 to 12")           \
     X(LEASES_LEVEL, FAILED_PRECONDITION,                                                           \

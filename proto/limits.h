@@ -42,8 +42,9 @@
  * requests a second, at about 32 bytes of memory each. Beyond, requests with new ids are refused.
  */
 #define SR_TIMED_REQUESTS_MAX (1 << 23)
-/* Common name of a client certificate (X.520 ub-common-name is 64). */
-#define SR_ACTOR_BYTES_MAX 64
+/* The identity in a client certificate: a common name (64 bytes, X.520), or a SPIFFE ID. */
+#define SR_ACTOR_BYTES_MAX 255
+#define SR_SPIFFE_PREFIX   "spiffe://"
 
 /* ---- Subjects that can be erased ---- */
 
@@ -205,7 +206,8 @@
 
 /* ---- Users ---- */
 
-/* Names of users and roles. A user may be the common name of a certificate, which is no longer. */
+/* Names of roles, and of users with a password, whose sessions each hold the name. A user without a
+ * password may instead be named by a SPIFFE ID, of up to SR_ACTOR_BYTES_MAX. */
 #define SR_USER_NAME_BYTES_MAX 64
 /* All users, roles and permissions: about 5000 users. Every change packs them again. They and the
  * sessions fit into the first chunk of a snapshot, beside the other parts. */

@@ -6,6 +6,7 @@
 
 #include <fcntl.h>
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -127,6 +128,23 @@ static int fill_context(const struct credentials *credentials, SSL_CTX *context,
     return SR_OK;
 }
 
+/* Changes with the identity: a SPIFFE certificate may have an empty subject, and differ in its URI.
+ */
+static uint16_t hash_identity(X509 *certificate)
+{
+    uint32_t hash = (uint32_t)X509_subject_name_hash(certificate);
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        const ASN1_STRING *uri = name->type == GEN_URI ? name->d.uniformResourceIdentifier : NULL;
+        for (int k = 0; uri != NULL && k < ASN1_STRING_length(uri); k++) {
+            hash = (hash ^ ASN1_STRING_get0_data(uri)[k]) * UINT32_C(16777619); /* FNV-1a */
+        }
+    }
+    GENERAL_NAMES_free(names);
+    return (uint16_t)hash;
+}
+
 int credentials_update(struct credentials *credentials, struct pem_files *files, struct sr_err *err)
 {
     struct pem_files before = credentials->files;
@@ -146,7 +164,7 @@ int credentials_update(struct credentials *credentials, struct pem_files *files,
     }
     SSL_CTX_free(credentials->context);
     X509 *ours = SSL_CTX_get0_certificate(context);
-    credentials->subject_hash = ours == NULL ? 0 : (uint16_t)X509_subject_name_hash(ours);
+    credentials->subject_hash = ours == NULL ? 0 : hash_identity(ours);
     credentials->context = context;
     credentials->files = *files;
     *files = before;

@@ -39,7 +39,7 @@ struct watch_stream {
     int64_t compacted;    /* the compact revision that progress was last sent for */
 
     /* Who watches (watch_access.c); empty while authentication is off. */
-    char user[SR_USER_NAME_BYTES_MAX + 1];
+    char user[SR_ACTOR_BYTES_MAX + 1];
     uint64_t user_since;
     enum sr_api_error denied; /* its client cannot be told so: the next tick ends the call */
     bool is_caught_up;        /* this node, since the client's request came first */

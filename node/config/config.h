@@ -60,9 +60,9 @@ struct sr_config {
         bool joined; /* members and id came from the cluster, not the file (node/cluster/join.h) */
         char **preferred_zones; /* where the leader should be, the best zone first */
         unsigned preferred_zones_count;
-        char **administrators; /* common names that may change the cluster; none given: all may */
+        char **administrators; /* identities that may change the cluster; none given: all may */
         unsigned administrators_count;
-        char **sealers; /* common names that may seal; none given: the administrators by name */
+        char **sealers; /* identities that may seal; none given: the administrators by name */
         unsigned sealers_count;
         unsigned zones_min;        /* how many zones the cluster must be able to lose; default 1 */
         unsigned replica_check_ms; /* default 60000 */

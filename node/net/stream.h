@@ -89,9 +89,9 @@ struct sr_blocking;
  */
 struct sr_blocking *sr_stream_detach(struct sr_stream *stream, const atomic_bool *stop);
 
-/* The common name in the other side's certificate, once the stream is open. It can have any
- * characters. "" when there is none, more than one, one of more than 64 bytes (X.520), or one with
- * a 0 in it. */
+/* The identity in the other side's certificate, once the stream is open: its common name, which can
+ * have any characters, or else its SPIFFE ID (decision 0076). At most SR_ACTOR_BYTES_MAX
+ * bytes. "" if it has none, or an ambiguous one. */
 const char *sr_stream_peer_name(const struct sr_stream *stream);
 /* Whether both sides have agreed on @protocol, by ALPN (RFC 7301). */
 bool sr_stream_speaks(const struct sr_stream *stream, const char *protocol);

@@ -24,6 +24,7 @@
 #include "node/net/address.h"
 #include "node/net/stream.h"
 #include "node/net/tls_internal.h"
+#include "proto/limits.h"
 
 /* How long CLOSING may take: with data to deliver, and with nothing but a refusal. */
 #define STREAM_CLOSE_TIMEOUT_MS  5000
@@ -72,7 +73,7 @@ struct sr_stream {
     uint64_t shaken_by_ms; /* by the loop's clock: when the handshake of a server has to be done */
     struct sr_err reason;
     char server_name[SR_HOST_TEXT_MAX];
-    char peer_name[65];
+    char peer_name[SR_ACTOR_BYTES_MAX + 1];
     char peer_address[SR_ADDRESS_TEXT_MAX];
 };
 

@@ -15,6 +15,8 @@
 #include "node/net/stream_internal.h"
 #include "node/net/tls_internal.h"
 
+#define COMMON_NAME_BYTES_MAX 64 /* ub-common-name of X.520 */
+
 static int bio_read(BIO *bio, char *out, size_t size, size_t *ret_size)
 {
     struct sr_stream *stream = BIO_get_data(bio);
@@ -88,24 +90,59 @@ int stream_tls_failure(struct sr_stream *stream, int ssl_error, struct sr_err *e
     return sr_tls_explain(stream->ssl, stream->server_name, err);
 }
 
-/* "" when the name is doubtful: two names, or one with a 0 in it, can be read in two ways. */
-static void take_common_name(X509 *certificate, char *out, size_t size)
+/* Copies a name of up to @size_max bytes. One with a 0 in it could be read in two ways. */
+static void copy_name(const unsigned char *text, int length, size_t size_max, char *out)
+{
+    if (length > 0 && (size_t)length <= size_max && memchr(text, 0, (size_t)length) == NULL) {
+        memcpy(out, text, (size_t)length);
+        out[length] = '\0';
+    }
+}
+
+static bool is_spiffe_id(const char *name)
+{
+    return strncmp(name, SR_SPIFFE_PREFIX, strlen(SR_SPIFFE_PREFIX)) == 0;
+}
+
+/* An X.509-SVID has exactly one URI. Other URIs are ignored: "root" could pass for one. */
+static void take_spiffe_id(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    int count = 0;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        if (name->type == GEN_URI && count++ == 0) {
+            const ASN1_STRING *uri = name->d.uniformResourceIdentifier;
+            copy_name(ASN1_STRING_get0_data(uri), ASN1_STRING_length(uri), SR_ACTOR_BYTES_MAX, out);
+        }
+    }
+    GENERAL_NAMES_free(names);
+    bool is_valid = count == 1 && is_spiffe_id(out);
+    for (const char *at = out; is_valid && *at != '\0'; at++) {
+        is_valid = *at > ' ' && *at <= '~';
+    }
+    if (!is_valid) {
+        out[0] = '\0';
+    }
+}
+
+/* The common name, or without one the SPIFFE ID (decision 0076). "" if it is ambiguous. */
+static void take_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
 {
     out[0] = '\0';
     const X509_NAME *subject = X509_get_subject_name(certificate);
     int first = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-    if (first < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, first) >= 0) {
-        return;
-    }
-    unsigned char *text = NULL;
-    int length =
-        ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, first)));
-    if (length > 0 && (size_t)length < size && memchr(text, 0, (size_t)length) == NULL) {
-        memcpy(out, text, (size_t)length);
-        out[length] = '\0';
-    }
-    if (length >= 0) {
+    if (first >= 0 && X509_NAME_get_index_by_NID(subject, NID_commonName, first) < 0) {
+        unsigned char *text = NULL;
+        int length = ASN1_STRING_to_UTF8(
+            &text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, first)));
+        copy_name(text, length, COMMON_NAME_BYTES_MAX, out);
         OPENSSL_free(text);
+    }
+    /* A CA may restrict URIs and not common names, so only the URI can give a SPIFFE ID. */
+    if (first < 0 || is_spiffe_id(out)) {
+        out[0] = '\0';
+        take_spiffe_id(certificate, out);
     }
     ERR_clear_error();
 }
@@ -114,8 +151,7 @@ int stream_tls_verify(struct sr_stream *stream, struct sr_err *err)
 {
     int status = sr_tls_check_peer(stream->ssl, stream->tls, stream->server_name, err);
     if (status == SR_OK) {
-        take_common_name(SSL_get0_peer_certificate(stream->ssl), stream->peer_name,
-                         sizeof(stream->peer_name));
+        take_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
     }
     return status;
 }

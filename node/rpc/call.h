@@ -35,7 +35,7 @@ struct sr_call {
     /* Of the one request, and valid until the call is answered. Of a call that sends several
      * messages: the one that is handed over now, and valid until the handler returns. */
     struct sr_bytes message;
-    const char *actor;    /* common name of the client's certificate */
+    const char *actor;    /* the identity in the client's certificate */
     const char *token;    /* metadata token or authorization, a secret; "" when there is none */
     uint64_t started_ns;  /* monotonic */
     uint64_t deadline_ns; /* monotonic; UINT64_MAX when the client set none */

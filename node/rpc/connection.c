@@ -148,7 +148,7 @@ static void on_open(void *arg, struct sr_stream *stream)
     }
     const char *name = sr_stream_peer_name(stream);
     if (strlen(name) > SR_ACTOR_BYTES_MAX) {
-        rpc_connection_refuse(connection, "the common name of its certificate is too long");
+        rpc_connection_refuse(connection, "the identity in its certificate is too long");
         return;
     }
     rpc_note_client(connection, stream);

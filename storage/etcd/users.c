@@ -14,6 +14,7 @@
 #include "proto/message.h"
 #include "proto/users.pb-c.h"
 #include "storage/state/range.h"
+#include "storage/state/users_change.h"
 
 #define ENABLED  "authEnabled"
 #define REVISION "authRevision"
@@ -163,12 +164,12 @@ static int bad_entry(const char *what, struct sr_err *err)
     return sr_err_set(err, SR_CORRUPT, "a %s that cannot be", what);
 }
 
-static int check_name(struct sr_bytes name, const char *what, struct sr_err *err)
+static int check_name(struct sr_bytes name, size_t size_max, const char *what, struct sr_err *err)
 {
-    return name.size <= SR_USER_NAME_BYTES_MAX
+    return name.size <= size_max
                ? SR_OK
-               : sr_err_set(err, SR_LIMIT, "a %s has a name of %zu bytes; the longest here has %d",
-                            what, name.size, SR_USER_NAME_BYTES_MAX);
+               : sr_err_set(err, SR_LIMIT, "a %s has a name of %zu bytes; the longest here has %zu",
+                            what, name.size, size_max);
 }
 
 static int compare_permissions(const void *one, const void *other)
@@ -199,7 +200,7 @@ static int read_role(void *arg, struct sr_bytes key, struct sr_bytes value, stru
               compare_permissions);
     }
     sr_buf_append(&reading->roles, &role, sizeof(role));
-    return check_name(key, "role", err);
+    return check_name(key, SR_USER_NAME_BYTES_MAX, "role", err);
 }
 
 static int read_user(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
@@ -221,7 +222,7 @@ static int read_user(void *arg, struct sr_bytes key, struct sr_bytes value, stru
     user->since = reading->record.revision;
     user->no_password = theirs->options != NULL && theirs->options->no_password;
     sr_buf_append(&reading->users, &user, sizeof(user));
-    return check_name(key, "user", err);
+    return check_name(key, sr_user_name_bytes_max(name, user->no_password), "user", err);
 }
 
 static int pack_record(struct reading *reading, struct sr_buf *out, struct sr_err *err)

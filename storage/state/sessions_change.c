@@ -155,7 +155,9 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionsRecord *rec
     const Strongroom__LoginRules *rules = users->rules;
     bool found = false;
     (void)sr_users_find(users, user, &found);
-    if (!found || rules == NULL || rules->attempts_max == 0) {
+    /* A user with a longer name has no password to guess, and would make the record too large. */
+    if (!found || rules == NULL || rules->attempts_max == 0 ||
+        strlen(user) > SR_USER_NAME_BYTES_MAX) {
         return false;
     }
     size_t at = find_failed(record, user);

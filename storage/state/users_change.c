@@ -72,6 +72,13 @@ static bool is_too_long(const char *name)
     return strnlen(name, SR_USER_NAME_BYTES_MAX + 1) > SR_USER_NAME_BYTES_MAX;
 }
 
+size_t sr_user_name_bytes_max(const char *name, bool no_password)
+{
+    return no_password && strncmp(name, SR_SPIFFE_PREFIX, strlen(SR_SPIFFE_PREFIX)) == 0
+               ? SR_ACTOR_BYTES_MAX
+               : SR_USER_NAME_BYTES_MAX;
+}
+
 static Strongroom__UserRecord *find_user(const Strongroom__UsersRecord *record, const char *name)
 {
     bool found = false;
@@ -117,14 +124,15 @@ static enum sr_api_error add_user(struct sr_arena *arena, Strongroom__UsersRecor
     if (request->name[0] == 0) {
         return SR_API_USER_EMPTY;
     }
-    if (found || is_too_long(request->name)) {
+    bool no_password = request->options != NULL && request->options->no_password;
+    if (found || strlen(request->name) > sr_user_name_bytes_max(request->name, no_password)) {
         return found ? SR_API_USER_EXISTS : SR_API_USER_NAME_TOO_LONG;
     }
     Strongroom__UserRecord *user = sr_arena_alloc(arena, sizeof(*user));
     sr_check(user != NULL);
     strongroom__user_record__init(user);
     user->name = request->name;
-    user->no_password = request->options != NULL && request->options->no_password;
+    user->no_password = no_password;
     user->hash = user->no_password ? user->hash : request->hashedpassword;
     user->since = record->revision + 1;
     record->users = sr_users_insert(arena, record->users, record->n_users++, at, user);

@@ -39,4 +39,7 @@ void *sr_users_insert(struct sr_arena *arena, void *list, size_t count, size_t a
                       const void *item);
 void sr_users_remove(void *list, size_t count, size_t at);
 
+/* The longest name that a user like this may have (proto/limits.h). */
+size_t sr_user_name_bytes_max(const char *name, bool no_password);
+
 #endif
