@@ -16,7 +16,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 
-#define PATIENCE_NS ((uint64_t)30 * 1000 * 1000 * 1000)
+#define PATIENCE_NS ((uint64_t)SR_SHELL_TIMEOUT_S * 1000 * 1000 * 1000)
 #define NAP_MS      100
 
 extern char **environ;
@@ -62,7 +62,7 @@ static int check_patience(uint64_t deadline_ns, const atomic_bool *cancelled, st
         return sr_err_set(err, SR_CLOSED, "the node stops");
     }
     if (sr_clock_monotonic_ns() > deadline_ns) {
-        return sr_err_set(err, SR_TIMEOUT, "the command took more than 30 s");
+        return sr_err_set(err, SR_TIMEOUT, "the command took more than %d s", SR_SHELL_TIMEOUT_S);
     }
     return SR_OK;
 }

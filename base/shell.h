@@ -10,6 +10,8 @@
 
 #include "base/err.h"
 
+#define SR_SHELL_TIMEOUT_S 30
+
 /* Run @command with /bin/sh and put what it prints into @text, less than @room bytes. Its standard
  * error is thrown away, because it may show secrets. Blocks. The command is killed after 30 s
  * (SR_TIMEOUT), or when @cancelled, which may be NULL, becomes true (SR_CLOSED). SR_REFUSED: it

@@ -313,7 +313,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node may not start again.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} lacks a valid file that its next start needs."
+          description: "{{ $labels.member }} of {{ $labels.cluster }} lacks a valid file or master key that its next start needs."
           runbook_url: "docs/operations/alerts.md#strongroomrestartcheckfailed"
       - alert: StrongroomReloadRefused
         expr: strongroom_reload_refused * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1

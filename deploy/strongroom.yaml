@@ -27,6 +27,8 @@ keys:
   # A node cannot make a master key. After a year it asks the source each hour for a new one, and
   # reports the key as overdue until it gets one.
   master_age_ms: 31536000000
+  # How often a node tests that its kek_command still works, rounded up to a minute; 0: never.
+  master_check_ms: 300000
   # A data key seals for a year, or so many records and log frames. Each node takes up to a tenth
   # off both, so that not all begin at once.
   data_age_ms: 31536000000

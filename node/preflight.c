@@ -135,7 +135,8 @@ static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir,
     return status == SR_NOT_FOUND ? check_bootstrap(config, err) : status;
 }
 
-static int check_data(struct sr_err *first, struct sr_config *config, enum sr_preflight_depth depth)
+static int check_data(struct sr_err *first, struct sr_config *config, enum sr_preflight_depth depth,
+                      const atomic_bool *cancelled)
 {
     struct sr_err err = {0};
     struct sr_kek_source source = sr_config_kek(config);
@@ -146,8 +147,9 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
     if (depth < SR_PREFLIGHT_MASTER_KEY) {
         return found;
     }
-    if (sr_keks_get(&source, NULL, &keks, &err) != SR_OK) {
-        return found + report(first, "master key", err.text);
+    if (sr_keks_get(&source, cancelled, &keks, &err) != SR_OK) {
+        return cancelled != NULL && *cancelled ? found
+                                               : found + report(first, "master key", err.text);
     }
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
@@ -192,10 +194,16 @@ static int check_offsite(struct sr_err *first, const struct sr_config_offsite *o
     return found;
 }
 
+int sr_preflight_master_key(struct sr_config *config, const atomic_bool *cancelled,
+                            struct sr_err *first)
+{
+    return check_data(first, config, SR_PREFLIGHT_MASTER_KEY, cancelled);
+}
+
 int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first)
 {
     int found = check_writable(first, config->data_dir);
-    found += check_data(first, config, depth);
+    found += check_data(first, config, depth, NULL);
     found += check_tls(first, config, SR_PORT_CLIENT, depth);
     found += check_tls(first, config, SR_PORT_PEER, depth);
     if (config->admin.tls != NULL) {

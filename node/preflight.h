@@ -6,6 +6,8 @@
 #ifndef SR_NODE_PREFLIGHT_H
 #define SR_NODE_PREFLIGHT_H
 
+#include <stdatomic.h>
+
 #include "node/config/config.h"
 
 /* Each includes those before it. */
@@ -18,5 +20,9 @@ enum sr_preflight_depth {
 /* Print all findings on standard error, and count them. Blocks. @config gets the ids of a join.
  * @first begins as zeros, and gets the first finding. */
 int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first);
+/* Likewise, but checks only that the master key source gives a key that unlocks the keyring. A
+ * command is killed when @cancelled becomes true. */
+int sr_preflight_master_key(struct sr_config *config, const atomic_bool *cancelled,
+                            struct sr_err *first);
 
 #endif

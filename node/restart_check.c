@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * One thread checks the data directory each second. Another runs the checks of --check on the
- * configuration file each minute: it reads other file systems, which must not delay the first.
+ * configuration file each minute: it reads other file systems, which must not delay the first. A
+ * third tests the master key source, which may take 30 s.
  */
 #include "node/restart_check.h"
 
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #include "base/alloc.h"
@@ -18,12 +18,14 @@
 
 #define DATA_INTERVAL_MS   UINT64_C(1000)
 #define CONFIG_INTERVAL_MS UINT64_C(60000)
+#define KEY_DELAY_MS       UINT64_C(10000) /* soon, to find a source that works only once */
 
-enum { DATA, CONFIG, TASK_COUNT };
+enum { DATA, CONFIG, MASTER_KEY, TASK_COUNT };
 
 struct task {
     struct sr_restart_check *check;
     const char *name;
+    uint64_t delay_ms; /* before the first run */
     uint64_t interval_ms;
     /* False: the task ends. @finding has SR_OK if all is well. */
     bool (*run)(struct sr_restart_check *check, struct sr_err *finding);
@@ -34,10 +36,12 @@ struct task {
 struct sr_restart_check {
     struct sr_restart_check_options options;
     struct task tasks[TASK_COUNT];
-    bool had_lost_lock; /* at the previous check of the data */
+    bool had_lost_lock;        /* at the previous check of the data */
+    uint64_t key_checked_ms;   /* monotonic; 0: never */
+    struct sr_err key_finding; /* at that time */
     pthread_mutex_t mutex;
     pthread_cond_t wake;
-    bool is_stopping; /* under the mutex */
+    atomic_bool is_stopping; /* set under the mutex */
 };
 
 static bool check_data(struct sr_restart_check *check, struct sr_err *finding)
@@ -61,23 +65,38 @@ static bool check_data(struct sr_restart_check *check, struct sr_err *finding)
     return true;
 }
 
-/* A command or a pipe may be costly, audited, or good for one use, so it is not asked for a key. */
-static bool has_key_file(const struct sr_config *config)
-{
-    struct stat info;
-    return config->kek_file != NULL &&
-           (stat(config->kek_file, &info) != 0 || S_ISREG(info.st_mode));
-}
-
 static bool check_config(struct sr_restart_check *check, struct sr_err *finding)
 {
     struct sr_config *config = NULL;
     if (sr_config_load(check->options.config_path, &config, finding) == SR_OK) {
-        (void)sr_preflight(
-            config, has_key_file(config) ? SR_PREFLIGHT_MASTER_KEY : SR_PREFLIGHT_FILES, finding);
+        (void)sr_preflight(config, SR_PREFLIGHT_FILES, finding);
     }
     sr_config_free(config);
     return true;
+}
+
+/* A call to a key service may be billed and audited, so a command runs less often than a file is
+ * read. A systemd credential cannot change while the process runs. */
+static bool check_master_key(struct sr_restart_check *check, struct sr_err *finding)
+{
+    struct sr_config *config = NULL;
+    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+    if (sr_config_load(check->options.config_path, &config, &(struct sr_err){0}) != SR_OK) {
+        *finding = check->key_finding; /* check_config reports the file */
+        return true;
+    }
+    bool is_command = config->kek_command != NULL;
+    uint64_t interval_ms = is_command ? config->keys.master_check_ms : 0;
+    if (config->kek_credential != NULL || (is_command && interval_ms == 0)) {
+        check->key_finding = (struct sr_err){0};
+    } else if (check->key_checked_ms == 0 || now_ms - check->key_checked_ms >= interval_ms) {
+        check->key_checked_ms = now_ms;
+        check->key_finding = (struct sr_err){0};
+        (void)sr_preflight_master_key(config, &check->is_stopping, &check->key_finding);
+    }
+    sr_config_free(config);
+    *finding = check->key_finding;
+    return !check->is_stopping;
 }
 
 static void report(struct task *task, const struct sr_err *finding)
@@ -87,7 +106,9 @@ static void report(struct task *task, const struct sr_err *finding)
     pthread_mutex_lock(&check->mutex);
     bool is_change = has_finding != task->has_finding;
     task->has_finding = has_finding;
-    *check->options.is_failing = check->tasks[DATA].has_finding || check->tasks[CONFIG].has_finding;
+    *check->options.is_failing = check->tasks[DATA].has_finding ||
+                                 check->tasks[CONFIG].has_finding ||
+                                 check->tasks[MASTER_KEY].has_finding;
     pthread_mutex_unlock(&check->mutex);
     if (is_change && has_finding) {
         sr_log(SR_LOG_WARN, "node", "the next restart may fail",
@@ -115,7 +136,7 @@ static void *run_task(void *arg)
 {
     struct task *task = arg;
     (void)pthread_setname_np(pthread_self(), task->name);
-    while (pause_for(task->check, task->interval_ms)) {
+    for (uint64_t ms = task->delay_ms; pause_for(task->check, ms); ms = task->interval_ms) {
         struct sr_err finding = {0};
         if (!task->run(task->check, &finding)) {
             break;
@@ -129,14 +150,22 @@ struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_op
 {
     struct sr_restart_check *check = sr_zalloc(sizeof(*check));
     uint64_t scrub_ms = options->config->storage.scrub_interval_ms;
+    uint64_t config_ms = scrub_ms < CONFIG_INTERVAL_MS ? scrub_ms : CONFIG_INTERVAL_MS;
     pthread_condattr_t monotonic;
     check->options = *options;
-    check->tasks[DATA] =
-        (struct task){.name = "sr-check-data", .interval_ms = DATA_INTERVAL_MS, .run = check_data};
-    check->tasks[CONFIG] =
-        (struct task){.name = "sr-check-config",
-                      .interval_ms = scrub_ms < CONFIG_INTERVAL_MS ? scrub_ms : CONFIG_INTERVAL_MS,
-                      .run = check_config};
+    check->tasks[DATA] = (struct task){.name = "sr-check-data",
+                                       .delay_ms = DATA_INTERVAL_MS,
+                                       .interval_ms = DATA_INTERVAL_MS,
+                                       .run = check_data};
+    check->tasks[CONFIG] = (struct task){.name = "sr-check-config",
+                                         .delay_ms = config_ms,
+                                         .interval_ms = config_ms,
+                                         .run = check_config};
+    check->tasks[MASTER_KEY] =
+        (struct task){.name = "sr-check-key",
+                      .delay_ms = config_ms < KEY_DELAY_MS ? config_ms : KEY_DELAY_MS,
+                      .interval_ms = config_ms,
+                      .run = check_master_key};
     sr_check(pthread_mutex_init(&check->mutex, NULL) == 0);
     sr_check(pthread_condattr_init(&monotonic) == 0);
     sr_check(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);

@@ -26,7 +26,7 @@ struct sr_restart_check_options {
     void *arg;
 };
 
-/* Starts two threads. @options are copied, and what they point to must outlive the check. */
+/* Starts three threads. @options are copied, and what they point to must outlive the check. */
 struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_options *options);
 /* Waits for the threads, and frees @check. NULL is fine. */
 void sr_restart_check_stop(struct sr_restart_check *check);

@@ -13,7 +13,8 @@ static void print_help(void)
           "Every node reads its configuration, certificates, revocation lists and recovery keys\n"
           "again while it serves, as at SIGHUP. A node whose files do not pass the check changes\n"
           "nothing. Prints what has changed, and which settings wait for a restart.\n"
-          "\n" EVERYONE_HELP,
+          "\n" EVERYONE_HELP "\n"
+          "The default timeout is 40, since a node may take 30 s to test a new kek_command.\n",
           stdout);
 }
 
@@ -61,6 +62,7 @@ int command_reload(int argc, char **argv)
                                 .answer = &strongroom__v1__reload_response__descriptor};
     int code = everyone_open(argc, argv, print_help, &everyone, NULL);
     if (code == EXIT_DONE) {
+        sr_remote_allow_key_source(&remote, 1); /* a node tests a new kek_command */
         code = everyone_call(&everyone);
     }
     size_t failed = 0;

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/secret.h"
+#include "base/shell.h"
 #include "client/cli/commands.h"
 #include "client/cli/input.h"
 #include "client/cli/node_settings.h"
@@ -148,7 +149,8 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
     if (settings[SETTING_ENDPOINTS] == NULL) {
         settings[SETTING_ENDPOINTS] = DEFAULT_ENDPOINT;
     }
-    if (settings[SETTING_TIMEOUT] == NULL) {
+    remote->has_default_timeout = settings[SETTING_TIMEOUT] == NULL;
+    if (remote->has_default_timeout) {
         settings[SETTING_TIMEOUT] = DEFAULT_TIMEOUT;
     }
     if (take_timeout(remote, settings[SETTING_TIMEOUT]) != EXIT_DONE ||
@@ -163,12 +165,21 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
 
 void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other)
 {
-    *remote = (struct sr_remote){.command = other->command, .timeout_ms = other->timeout_ms};
+    *remote = (struct sr_remote){.command = other->command,
+                                 .timeout_ms = other->timeout_ms,
+                                 .has_default_timeout = other->has_default_timeout};
     memcpy(remote->settings, other->settings, sizeof(remote->settings));
     sr_arena_init(&remote->arena, ANSWER_BYTES_MAX);
     if (other->password != NULL) {
         remote->password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
         memcpy(remote->password, other->password, INPUT_PASSWORD_BYTES);
+    }
+}
+
+void sr_remote_allow_key_source(struct sr_remote *remote, unsigned count)
+{
+    if (remote->has_default_timeout) {
+        remote->timeout_ms += count * SR_SHELL_TIMEOUT_S * 1000;
     }
 }
 

@@ -64,6 +64,7 @@ struct sr_remote {
     char *endpoints[SR_ENDPOINTS_MAX];
     size_t endpoint_count;
     unsigned timeout_ms;
+    bool has_default_timeout;  /* no option, variable, or profile gave one */
     const char *answered;      /* the endpoint that answered last */
     struct strongroom *client; /* of the endpoint client_url: a command that polls logs in once */
     char *client_url;
@@ -80,6 +81,9 @@ int sr_remote_option(struct sr_remote *remote, int option, const char *value);
 int sr_remote_open(struct sr_remote *remote, const char *command);
 /* Open @remote with the settings of @other, which is open, and without endpoints. */
 void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other);
+/* Extends the default timeout of @remote, which is open, for a call in which the node may run its
+ * kek_command @count times. A timeout that the user gave stays as it is. */
+void sr_remote_allow_key_source(struct sr_remote *remote, unsigned count);
 void sr_remote_close(struct sr_remote *remote);
 /* The settings as the library takes them, for a client without a thread. It points into @remote. */
 struct strongroom_config sr_remote_config(const struct sr_remote *remote);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/shell.h"
 #include "client/cli/invocation.h"
 #include "client/cli/members.h"
 #include "proto/keys.pb-c.h"
@@ -15,7 +16,7 @@
 
 #define SERVICE   "/strongroom.v1.Keys/"
 #define PAUSE_MS  500
-#define START_S   10
+#define START_S   (10 + SR_SHELL_TIMEOUT_S) /* a restart runs the kek_command */
 #define SECOND_NS UINT64_C(1000000000)
 
 typedef Strongroom__V1__KeyListResponse Keys;
@@ -41,7 +42,9 @@ static void print_help(void)
           "          its backups with a new secret\n"
           "  wait    return when the old data keys are destroyed, and tell how far that is\n"
           "\n"
-          "  --for SECONDS        give up after so long (default: never)\n" REMOTE_HELP,
+          "  --for SECONDS        give up after so long (default: never)\n" REMOTE_HELP "\n"
+          "The default timeout is 70 for rewrap and 40 for rotate data: a kek_command may take 30 "
+          "s.\n",
           stdout);
 }
 
@@ -201,6 +204,7 @@ static int list_keys(struct invocation *call)
 static bool rewrap_one(struct visit *visit)
 {
     Strongroom__V1__KeyRewrapRequest request = STRONGROOM__V1__KEY_REWRAP_REQUEST__INIT;
+    sr_remote_allow_key_source(&visit->remote, 2); /* it must give the same key twice */
     const Keys *keys = ask(visit, SERVICE "Rewrap", REMOTE_CHANGE, &request.base);
     if (keys != NULL) {
         tell_new(keys, "master");
@@ -219,6 +223,7 @@ static bool rotate_one(struct visit *visit)
 {
     Strongroom__V1__KeyRotateRequest request = STRONGROOM__V1__KEY_ROTATE_REQUEST__INIT;
     request.kind = (char[]){"data"};
+    sr_remote_allow_key_source(&visit->remote, 1);
     const Keys *keys = ask(visit, SERVICE "Rotate", REMOTE_CHANGE, &request.base);
     if (keys != NULL) {
         tell_new(keys, request.kind);

@@ -52,7 +52,7 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
                          "Settings of the last reload that wait for a restart.", SR_FAMILY_GAUGE,
                          node->reloads == NULL ? 0 : node->reloads->need_restart);
     sr_exposition_single(page, "restart_check_failed",
-                         "1 while a file that the next start needs is missing or invalid.",
+                         "1 while a file or key that the next start needs is unavailable.",
                          SR_FAMILY_GAUGE,
                          node->is_restart_check_failing != NULL && *node->is_restart_check_failing);
     sr_exposition_single(page, "log_lines_dropped_total",

@@ -41,6 +41,7 @@ struct sr_config {
     char *kek_credential;
     struct { /* when keys change by themselves; 0: never */
         uint64_t master_age_ms;
+        uint64_t master_check_ms; /* how often kek_command is tested */
         uint64_t data_age_ms;
         uint64_t data_uses;
         uint64_t archive_age_ms;

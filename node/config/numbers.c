@@ -37,6 +37,7 @@ struct number {
 
 static const struct number numbers[] = {
     NUMBER(keys.master_age_ms, 0, 36500 * DAY, 365 * DAY),
+    NUMBER(keys.master_check_ms, 0, 365 * DAY, 300000),
     NUMBER(keys.data_age_ms, 0, 36500 * DAY, 365 * DAY),
     NUMBER(keys.data_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32),
     NUMBER(keys.archive_age_ms, 0, 36500 * DAY, 0),

@@ -75,6 +75,7 @@ static const cyaml_schema_field_t join_fields[] = {
 
 static const cyaml_schema_field_t keys_fields[] = {
     CYAML_FIELD_UINT("master_age_ms", IF_GIVEN, KEYS, master_age_ms),
+    CYAML_FIELD_UINT("master_check_ms", IF_GIVEN, KEYS, master_check_ms),
     CYAML_FIELD_UINT("data_age_ms", IF_GIVEN, KEYS, data_age_ms),
     CYAML_FIELD_UINT("data_uses", IF_GIVEN, KEYS, data_uses),
     CYAML_FIELD_UINT("archive_age_ms", IF_GIVEN, KEYS, archive_age_ms),

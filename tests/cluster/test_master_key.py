@@ -2,10 +2,13 @@
 """Where a master key comes from, and how it changes."""
 
 import contextlib
+import http.server
 import os
+import re
 import shutil
 import socket
 import subprocess
+import threading
 
 import pytest
 import search
@@ -13,6 +16,7 @@ from cluster import PATIENCE_S, ROOT, free_port, wait_for
 from cryptography.exceptions import InvalidTag
 from evidence import Page
 from rotation import change_master_key, keys
+from test_replica_check import metric
 
 EXAMPLES = ROOT / "deploy" / "master-key"
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
@@ -123,6 +127,49 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     assert [one_node.strongroom("key", "rewrap", check=False).returncode for _ in range(2)] == [0, 1]
 
 
+def test_a_running_node_tests_its_command(one_node):
+    script, running = one_node.dir / "source", one_node.dir / "running"
+    script.write_text(good := f"cat {one_node.nodes[0].kek_path}")
+    one_node.storage["scrub_interval_ms"] = 200
+    one_node.nodes[0].keys = {"master_check_ms": 1}
+    node = start_with(one_node, kek_command=f"sh {script}")
+    for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "does not open"):
+        script.write_text(text)
+        wait_for(lambda: metric(node, "restart_check_failed") == 1, "the finding")
+        wait_for(lambda reason=reason: reason in node.log(), "its reason")
+        script.write_text(good)
+        wait_for(lambda: metric(node, "restart_check_failed") == 0, "the check to pass")
+    script.write_text(f"touch {running}; sleep 600")
+    wait_for(running.exists, "a command that hangs")
+    assert node.stop() == 0
+    assert "hunter2" not in node.log() and "took more than" not in node.log()
+
+
+def test_a_finding_stays_until_the_command_runs_again(one_node):
+    runs = one_node.dir / "runs"
+    one_node.storage["scrub_interval_ms"] = 100
+    node = start_with(one_node)
+    node.kill()
+    node.kek = {"kek_command": f"echo >>{runs}; test $(wc -l <{runs}) = 1 && cat {node.kek_path}"}  # works once
+    node.write_config()
+    node.start()
+    wait_for(lambda: "the next restart may fail" in node.log(), "the finding")
+    missing = node.config_path.rename(node.dir / "away")
+    wait_for(lambda: node.log().count("the next restart may fail") == 2, "another finding")
+    missing.rename(node.config_path)
+    wait_for(lambda: "passes again" in node.log(), "the other check to pass")
+    assert metric(node, "restart_check_failed") == 1 and runs.read_text() == "\n\n"
+
+
+def test_a_rewrap_waits_for_a_slow_command(one_node):
+    """Twice 5.5 s is more than the timeout of other calls."""
+    slow = one_node.dir / "slow"
+    node = start_with(one_node, kek_command=f"test -e {slow} && sleep 5.5; cat {one_node.nodes[0].kek_path}")
+    write_keys(node.kek_path, os.urandom(32), search.master_key(node))
+    slow.touch()
+    one_node.strongroom("key", "rewrap")
+
+
 # ---- The examples ----
 
 def serve_and_change(cluster, example, *words):
@@ -130,7 +177,7 @@ def serve_and_change(cluster, example, *words):
     wrapped.write_text(old := run(EXAMPLES / example, "new", *words))
     node = start_with(cluster, kek_command=f"{EXAMPLES / example} open {wrapped}")
     wrapped.write_text((new := run(EXAMPLES / example, "new", *words)) + old)
-    cluster.strongroom("key", "rewrap", "--timeout", "55")
+    cluster.strongroom("key", "rewrap")
     wrapped.write_text(new)
     crash(node)
     wrapped.write_text(old)
@@ -161,6 +208,38 @@ def server(port, *words):
             yield
         finally:
             process.kill()
+
+
+def test_the_tpm_command_fails_without_a_tpm(tmp_path):
+    need("systemd-creds")
+    if subprocess.run(["systemd-creds", "has-tpm2"], capture_output=True, check=False).returncode == 0:
+        pytest.skip("this machine has a TPM")
+    command = re.search(r"systemd-creds encrypt .*", (ROOT / "docs/operations/keys.md").read_text())[0]
+    (tmp_path / "KEY_FILE").write_bytes(os.urandom(32))
+    done = subprocess.run(command.replace("/etc/strongroom/", "").split(), cwd=tmp_path, capture_output=True, text=True,
+                          env={**os.environ, "SYSTEMD_CREDENTIAL_SECRET": str(tmp_path / "secret")}, check=False)
+    assert done.returncode != 0 and not (tmp_path / "master.cred").exists()
+
+
+def test_vault_transit_prints_the_reason_of_the_server(tmp_path, monkeypatch):
+    need("curl", "jq")
+    responses = [(403, b'{"errors":["permission denied"]}'), (200, b'{"data":{"plaintext":"AAEC"}}\n')]
+
+    class Vault(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            status, body = responses.pop(0)
+            self.send_response(status)
+            self.end_headers()
+            self.wfile.write(body)
+
+    (file := tmp_path / "file").write_text("text\n")
+    with http.server.HTTPServer(("127.0.0.1", 0), Vault) as vault:
+        threading.Thread(target=lambda: [vault.handle_request() for _ in range(2)], daemon=True).start()
+        export(monkeypatch, VAULT_ADDR=f"http://127.0.0.1:{vault.server_port}", VAULT_TOKEN_FILE=file)
+        done = subprocess.run([EXAMPLES / "vault-transit", "open", file], capture_output=True, text=True, check=False)
+        assert done.returncode != 0 and "403" in done.stderr and "permission denied" in done.stderr
+        assert run(EXAMPLES / "vault-transit", "open", file) == "000102\n"
 
 
 def test_pkcs11(one_node, tmp_path, monkeypatch):
