@@ -69,6 +69,9 @@ void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state 
 void sr_core_rollback_turn(struct sr_core *core);
 void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RollbackCheck *report);
+/* Whether @peer may not know yet that this node has restarted. It would attribute an acknowledgment
+ * to the previous run, and report a rollback. */
+bool sr_core_rollback_owes_report(const struct sr_core *core, const struct sr_core_peer *peer);
 /* Records that @peer has stored @term, and has synced its log up to @index in that term. */
 void sr_core_rollback_note(struct sr_core_peer *peer, uint64_t term, uint64_t index);
 /* Whether this node may vote for a candidate whose log ends at @last. */

@@ -45,6 +45,11 @@ bool sr_core_rollback_may_stand(const struct sr_core *core)
     return sr_core_rollback_may_elect(core, position_at(core, core->log_last));
 }
 
+bool sr_core_rollback_owes_report(const struct sr_core *core, const struct sr_core_peer *peer)
+{
+    return sr_core_guarded(core, SR_GUARD_ROLLBACK) && peer->rollback.report_ms == 0;
+}
+
 void sr_core_rollback_note(struct sr_core_peer *peer, uint64_t term, uint64_t index)
 {
     struct sr_log_position stored = {term, index};
@@ -169,6 +174,25 @@ static void detect_discarded_entries(struct sr_core *core, const struct sr_core_
     }
 }
 
+/* Apply rules 2 and 3 to @report. Of two equal logs, the one with fewer voters is on a member that
+ * knows that the last membership change is committed. */
+static void raise_floor(struct sr_core *core, const Strongroom__RollbackCheck *report)
+{
+    struct sr_core_rollback *check = &core->rollback;
+    struct sr_log_position last = {report->last_term, report->last_index};
+    bool has_fewer = report->n_voters > 0 && report->n_voters < check->voter_count;
+    sr_core_election_abstain(core, report->term > report->stored_term ? report->term
+                                                                      : report->stored_term);
+    if (check->is_checking &&
+        (is_ahead(last, check->floor) || (has_fewer && !is_ahead(check->floor, last)))) {
+        check->floor = last;
+        check->voter_count = report->n_voters;
+        for (size_t i = 0; i < report->n_voters; i++) {
+            check->voters[i] = report->voters[i];
+        }
+    }
+}
+
 static void take_report(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__RollbackCheck *report)
 {
@@ -182,15 +206,7 @@ static void take_report(struct sr_core *core, struct sr_core_peer *peer,
         store_finding(core, peer->id, last);
     }
     if (check->is_checking || is_detected) {
-        sr_core_election_abstain(core, report->term > report->stored_term ? report->term
-                                                                          : report->stored_term);
-    }
-    if (check->is_checking && is_ahead(last, check->floor)) {
-        check->floor = last;
-        check->voter_count = report->n_voters;
-        for (size_t i = 0; i < report->n_voters; i++) {
-            check->voters[i] = report->voters[i];
-        }
+        raise_floor(core, report);
     }
 }
 
@@ -223,6 +239,8 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
     if (report->your_round == core->rollback.round && !sender->has_reported) {
         sender->has_reported = true;
         take_report(core, peer, report);
+    } else if (report->your_round == core->rollback.round && core->rollback.is_waiting) {
+        raise_floor(core, report); /* the missing voter may have been removed since */
     }
 }
 

@@ -320,6 +320,44 @@ static void one_member_is_dead_and_another_rolled_back(uint64_t seed)
 
 /* ---- the timeout ---- */
 
+static void remove_third(void)
+{
+    unsigned all = (1u << sim.count) - 1;
+    struct sim_record record = {.voters = all & ~(1u << third), .removed = 1u << third};
+    sim_propose_record(&sim, leader, record);
+    sim_run(&sim, 3000, NULL);
+    assert_false(sr_core_is_voter(sim.nodes[leader].core, third + 1));
+}
+
+static void removing_the_missing_voter_ends_the_wait(uint64_t seed)
+{
+    init(seed, 5);
+    sim.rollback_timeout_ms = 0;
+    elect(5);
+    sim_crash(&sim, third);
+    restart(victim);
+    sim_run(&sim, 3000, NULL);
+    remove_third();
+    write_one(victim);
+    finish();
+}
+
+/* The removal is the last entry, and the restarted member does not know that it is committed. */
+static void a_removed_voter_is_not_awaited(uint64_t seed)
+{
+    init(seed, 3);
+    sim.rollback_timeout_ms = 0;
+    elect(3);
+    sim_crash(&sim, third);
+    sim.nodes[victim].flush_never = true;
+    remove_third();
+    restart(victim);
+    sim.nodes[victim].flush_never = false;
+    sim_run(&sim, 5 * ELECTION_MS, NULL);
+    write_one(victim);
+    finish();
+}
+
 static void without_a_timeout_nothing_is_lost(uint64_t seed)
 {
     init(seed, 3);
@@ -363,6 +401,25 @@ static void restarts_with_intact_disks_raise_no_alarm(uint64_t seed)
         assert_int_equal(
             COUNT(i, set_backs) + COUNT(i, rollback_timeouts) + COUNT(i, rollback_conflicts), 0);
     }
+    finish();
+}
+
+/* The victim follows the leader over a one-way link. When its own link comes up, it acknowledges
+ * entries of its new run in the same iteration of its loop. */
+static void a_late_link_raises_no_alarm(uint64_t seed)
+{
+    begin(seed, 3);
+    sim_cut(&sim, victim, leader, true);
+    restart(victim);
+    sim_run(&sim, TIMEOUT_MS + ELECTION_MS, NULL);
+    write_one(leader);
+    sim_run(&sim, 2 * ELECTION_MS, NULL);
+    sim.nodes[victim].paused = true;
+    sim_heal(&sim);
+    sim_run(&sim, 300, NULL);
+    sim.nodes[victim].paused = false;
+    sim_run(&sim, 2 * ELECTION_MS, NULL);
+    assert_int_equal(COUNT(victim, set_backs), 0);
     finish();
 }
 
@@ -487,9 +544,12 @@ int main(void)
         SCENARIO(a_promotion_is_rolled_back),
         SCENARIO(the_power_fails_during_the_first_election),
         SCENARIO(one_member_is_dead_and_another_rolled_back),
+        SCENARIO(removing_the_missing_voter_ends_the_wait),
+        SCENARIO(a_removed_voter_is_not_awaited),
         SCENARIO(without_a_timeout_nothing_is_lost),
         SCENARIO(a_loss_after_the_timeout_is_reported),
         SCENARIO(restarts_with_intact_disks_raise_no_alarm),
+        SCENARIO(a_late_link_raises_no_alarm),
         cmocka_unit_test(test_availability_cost),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
