@@ -19,6 +19,7 @@
 #define DATA_INTERVAL_MS   UINT64_C(1000)
 #define CONFIG_INTERVAL_MS UINT64_C(60000)
 #define KEY_DELAY_MS       UINT64_C(10000) /* soon, to find a source that works only once */
+#define STOP_TIMEOUT_S     3
 
 enum { DATA, CONFIG, MASTER_KEY, TASK_COUNT };
 
@@ -104,6 +105,10 @@ static void report(struct task *task, const struct sr_err *finding)
     struct sr_restart_check *check = task->check;
     bool has_finding = finding->status != SR_OK;
     pthread_mutex_lock(&check->mutex);
+    if (check->is_stopping) { /* the owner of is_failing may be gone */
+        pthread_mutex_unlock(&check->mutex);
+        return;
+    }
     bool is_change = has_finding != task->has_finding;
     task->has_finding = has_finding;
     *check->options.is_failing = check->tasks[DATA].has_finding ||
@@ -178,6 +183,27 @@ struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_op
     return check;
 }
 
+/* False: a thread is blocked, and was detached. Only the check of the data uses the node. */
+static bool join_tasks(struct sr_restart_check *check)
+{
+    struct timespec until;
+    bool are_joined = true;
+    sr_check(pthread_join(check->tasks[DATA].thread, NULL) == 0);
+    sr_check(clock_gettime(CLOCK_REALTIME, &until) == 0);
+    until.tv_sec += STOP_TIMEOUT_S;
+    for (size_t i = DATA + 1; i < TASK_COUNT; i++) {
+        if (pthread_timedjoin_np(check->tasks[i].thread, NULL, &until) != 0) {
+            sr_log(SR_LOG_WARN, "node", "a restart check is blocked",
+                   "check=%s advice=\"check the file systems of the configuration, keys, and "
+                   "certificates\"",
+                   check->tasks[i].name);
+            sr_check(pthread_detach(check->tasks[i].thread) == 0);
+            are_joined = false;
+        }
+    }
+    return are_joined;
+}
+
 void sr_restart_check_stop(struct sr_restart_check *check)
 {
     if (check == NULL) {
@@ -187,8 +213,8 @@ void sr_restart_check_stop(struct sr_restart_check *check)
     check->is_stopping = true;
     pthread_cond_broadcast(&check->wake);
     pthread_mutex_unlock(&check->mutex);
-    for (size_t i = 0; i < TASK_COUNT; i++) {
-        sr_check(pthread_join(check->tasks[i].thread, NULL) == 0);
+    if (!join_tasks(check)) {
+        return; /* a thread still uses @check */
     }
     pthread_cond_destroy(&check->wake);
     pthread_mutex_destroy(&check->mutex);

@@ -16,7 +16,7 @@ struct sr_restart_check;
 
 struct sr_restart_check_options {
     const struct sr_config *config; /* as at the start of the node */
-    const char *config_path;
+    const char *config_path;        /* valid until the process exits */
     const struct sr_datadir *dir;
     struct sr_store *store;
     struct sr_raftlog *log;
@@ -28,7 +28,8 @@ struct sr_restart_check_options {
 
 /* Starts three threads. @options are copied, and what they point to must outlive the check. */
 struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_options *options);
-/* Waits for the threads, and frees @check. NULL is fine. */
+/* Waits for the threads, and frees @check. If the check of the configuration or of the master key
+ * is blocked for 3 s, as on a hung mount, its thread and @check are left behind. NULL is fine. */
 void sr_restart_check_stop(struct sr_restart_check *check);
 
 #endif

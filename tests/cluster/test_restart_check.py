@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """A running node notices that it could not start again, and --check agrees with a start."""
 
+import fcntl
 import shutil
+import signal
 import subprocess
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 from cluster import Cluster, wait_for
@@ -82,6 +84,24 @@ def test_a_node_warns_while_other_files_would_fail_a_start(node):
             away.rename(path)
         wait_for(lambda: metric(node, "restart_check_failed") == 0, "the check to pass")
         assert any("the next restart may fail" in line and str(path) in line for line in node.log().splitlines())
+
+
+def test_a_blocked_check_does_not_block_a_stop(node):
+    """A file lease blocks the node's open() of its configuration, as a hung mount would."""
+    def take_lease():
+        with suppress(BlockingIOError):  # the node has the file open
+            return fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK) == 0
+
+    def is_blocked():
+        return fcntl.fcntl(file, fcntl.F_GETLEASE) == fcntl.F_RDLCK
+
+    node.cluster.start()
+    with node.config_path.open() as file:
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would end this process
+        wait_for(take_lease, "the lease")
+        wait_for(is_blocked, "the check to open the file")
+        assert node.stop() == 0
+    assert "a restart check is blocked" in node.log()
 
 
 @pytest.mark.parametrize("script", [
