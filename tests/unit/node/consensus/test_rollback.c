@@ -245,6 +245,7 @@ static void a_leader_restarts_during_the_check(uint64_t seed)
     sim_cut(&sim, third, victim, true);
     sim_cut(&sim, leader, victim, false);
     start(leader);
+    sim.nodes[leader].core->options.rollback_timeout_ms = 500; /* only the victim's matters */
     sim_run(&sim, 200, NULL);
     sim_isolate(&sim, third, true);
     assert_false(sim_run(&sim, TIMEOUT_MS / 2, sim_has_leader));
@@ -267,7 +268,7 @@ static void a_promotion_is_rolled_back(uint64_t seed)
     sim_propose_record(&sim, leader, (struct sim_record){.voters = 7});
     sim_run(&sim, 1000, NULL);
     sim_disk_copy(&sim.nodes[victim].copy, &sim.nodes[victim].disk);
-    sim_isolate(&sim, other, true);
+    sim_cut(&sim, leader, other, true);
     start(2);
     sim_run(&sim, 300, NULL);
     sim_propose(&sim, leader);
