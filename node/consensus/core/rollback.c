@@ -287,6 +287,16 @@ static void time_out(struct sr_core *core)
     check->since_ms = core->now_ms;
 }
 
+static bool is_isolated(const struct sr_core *core)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        if (core->peers[i].up && core->peers[i].rollback.run != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void advance_check(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
@@ -296,7 +306,9 @@ static void advance_check(struct sr_core *core)
         check->is_waiting = false;
         check->since_ms = core->now_ms;
     }
-    if (core->leader_heard_ms > check->since_ms) {
+    if (is_isolated(core)) {
+        check->since_ms = core->now_ms; /* a timeout would give up safety and gain nothing */
+    } else if (core->leader_heard_ms > check->since_ms) {
         check->since_ms = core->leader_heard_ms;
     }
     if (!check->is_waiting && !is_ahead(check->floor, position_at(core, core->persisted))) {

@@ -145,6 +145,18 @@ static void a_member_that_was_cut_off_cannot_excuse_another(uint64_t seed)
     finish();
 }
 
+static void the_timeout_does_not_run_in_isolation(uint64_t seed)
+{
+    begin(seed, 3);
+    lose_write_in_power_cut();
+    start(victim);
+    sim_run(&sim, 3 * TIMEOUT_MS, NULL);
+    start(third);
+    assert_false(sim_run(&sim, TIMEOUT_MS - 100, sim_has_leader));
+    assert_int_equal(COUNT(victim, rollback_timeouts), 0);
+    finish();
+}
+
 static void a_finding_survives_restarts_and_timeouts(uint64_t seed)
 {
     begin(seed, 3);
@@ -539,6 +551,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SCENARIO(the_only_holder_leads_for_one_message),
         SCENARIO(a_member_that_was_cut_off_cannot_excuse_another),
+        SCENARIO(the_timeout_does_not_run_in_isolation),
         SCENARIO(a_finding_survives_restarts_and_timeouts),
         SCENARIO(a_forgotten_vote_still_counts_for_a_candidate),
         SCENARIO(a_leader_restarts_during_the_check),
