@@ -180,6 +180,7 @@ void sr_core_batches_propose(struct sr_core *core)
         propose_one(core);
     }
     while (sr_core_leads(core) && raft_transferee(&core->raft) == 0 && !core->transfer_wait.waits &&
+           !core->members.pauses &&
            (batches->own.head != NULL || batches->forwarded.head != NULL) &&
            batches->in_flight < core->options.entries_in_flight && has_room(core) &&
            sr_core_gathers(core) == 0) {

@@ -24,6 +24,9 @@
  *   4. A leader never takes its own vote. It transfers leadership, and the next leader does it.
  *   5. Before a change that leaves one or two voters, the leader has the cluster record on disk.
  *      Otherwise it might need the other voter after a crash, and not know who that is.
+ *   6. Before a third voter is added, all entries are committed. Otherwise the leader and the new
+ *      voter could commit them without the other voter, the only one that the leader's rollback
+ *      check would ask. Proposals pause until then.
  */
 #include <inttypes.h>
 
@@ -246,6 +249,19 @@ static bool remembers(const struct sr_core *core, const struct step *step)
                           core->env.durable_index(core->env.arg) >= members->record_index);
 }
 
+/* Rule 6. libraft would also delay the change until the new voter has all entries. */
+static bool must_pause(const struct sr_core *core, const struct step *step)
+{
+    const struct raft *raft = &core->raft;
+    raft_index match = 0;
+    if (step->kind != ASSIGN || step->role != RAFT_VOTER ||
+        sr_core_voters(&raft->configuration) != 2) {
+        return false;
+    }
+    return raft->commit_index < core->log_last ||
+           raft_match_index(raft, step->member, &match) != 0 || match < core->log_last;
+}
+
 /* Rules 1 and 2. Each leader begins with an entry of its own (batch.c), so this becomes true by
  * itself. */
 static bool settled(const struct sr_core *core)
@@ -258,6 +274,7 @@ static bool settled(const struct sr_core *core)
 
 void sr_core_membership_turn(struct sr_core *core)
 {
+    core->members.pauses = false;
     if (!sr_core_leads(core)) {
         core->retiring = false;
         return;
@@ -268,7 +285,8 @@ void sr_core_membership_turn(struct sr_core *core)
     }
     struct step step = next_step(core);
     core->retiring = step.kind == TRANSFER;
-    if (core->transfer_wait.waits) {
+    core->members.pauses = must_pause(core, &step);
+    if (core->transfer_wait.waits || core->members.pauses) {
         return;
     }
     if (step.kind != NOTHING && !core->retiring && remembers(core, &step)) {

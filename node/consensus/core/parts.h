@@ -266,6 +266,7 @@ struct sr_core_members {
     bool record_due; /* the record is new: the next applied entry gives record_index */
     uint64_t record_index;
     uint64_t retry_ms; /* no change of members before */
+    bool pauses;       /* nothing is proposed until the next change has been appended */
     struct raft_change request;
     /* libraft's configuration as members.c saw it last. */
     uint64_t seen_committed;

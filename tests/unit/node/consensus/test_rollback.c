@@ -265,7 +265,7 @@ static void a_leader_restarts_during_the_check(uint64_t seed)
 }
 
 /* The victim leads two voters and promotes a learner. Its copy does not know the new voter. */
-static void a_promotion_is_rolled_back(uint64_t seed)
+static void roll_back_promotion(uint64_t seed, bool has_earlier_write)
 {
     init(seed, 3);
     sim.initial = 2;
@@ -281,6 +281,9 @@ static void a_promotion_is_rolled_back(uint64_t seed)
     sim_run(&sim, 1000, NULL);
     sim_disk_copy(&sim.nodes[victim].copy, &sim.nodes[victim].disk);
     sim_cut(&sim, leader, other, true);
+    if (has_earlier_write) {
+        sim_propose(&sim, leader);
+    }
     start(2);
     sim_run(&sim, 300, NULL);
     sim_propose(&sim, leader);
@@ -291,6 +294,17 @@ static void a_promotion_is_rolled_back(uint64_t seed)
     sim_heal(&sim);
     sim_run(&sim, TIMEOUT_MS / 2, NULL);
     finish();
+}
+
+static void a_promotion_is_rolled_back(uint64_t seed)
+{
+    roll_back_promotion(seed, false);
+}
+
+/* The learner's acknowledgment of that write would count as soon as the promotion is appended. */
+static void a_promotion_after_an_uncommitted_write_is_rolled_back(uint64_t seed)
+{
+    roll_back_promotion(seed, true);
 }
 
 /* ---- the cluster goes on ---- */
@@ -556,6 +570,7 @@ int main(void)
         SCENARIO(a_forgotten_vote_still_counts_for_a_candidate),
         SCENARIO(a_leader_restarts_during_the_check),
         SCENARIO(a_promotion_is_rolled_back),
+        SCENARIO(a_promotion_after_an_uncommitted_write_is_rolled_back),
         SCENARIO(the_power_fails_during_the_first_election),
         SCENARIO(one_member_is_dead_and_another_rolled_back),
         SCENARIO(removing_the_missing_voter_ends_the_wait),
