@@ -120,10 +120,8 @@ static void settle(struct sim *sim)
         sim_start_members(sim);
         sim_run(sim, 2 * SR_ROLLBACK_TIMEOUT_MS + 1000, NULL); /* their checks wait for the liar */
     }
-    if (sim->rolls_back) {
-        sim_rollbacks_settle(sim);
-    }
-    if (sim->troubled && !sim->churn) {
+    sim->is_excused = sim->rolls_back && !sim_rollbacks_settle(sim);
+    if (sim->troubled && !sim->churn && !sim->is_excused) {
         sim_check_idle_reads(sim);
     }
 }
@@ -147,7 +145,7 @@ void chaos_run(struct sim *sim, unsigned ms)
     if (sim->violation[0] == 0) {
         settle(sim);
     }
-    if (sim->violation[0] == 0) {
+    if (sim->violation[0] == 0 && !sim->is_excused) {
         sim_finish(sim);
     }
     check_failures(sim);

@@ -79,9 +79,14 @@ static void set_timeout(struct sim *sim, unsigned ms)
     }
 }
 
+static bool has_timed_out_or_recovered(struct sim *sim)
+{
+    return has_timed_out(sim) || sim->rolled_back == NULL;
+}
+
 /* With fixed members, the check must end without a timeout. A removed member does not return, so
  * after membership changes the operator may have to set one. */
-void sim_rollbacks_settle(struct sim *sim)
+bool sim_rollbacks_settle(struct sim *sim)
 {
     set_timeout(sim, 0);
     sim_heal(sim);
@@ -89,5 +94,7 @@ void sim_rollbacks_settle(struct sim *sim)
     if (sim->churn) {
         sim_run(sim, 3000, NULL);
         set_timeout(sim, SR_ROLLBACK_TIMEOUT_MS);
+        sim_run(sim, 3 * SR_ROLLBACK_TIMEOUT_MS, has_timed_out_or_recovered);
     }
+    return !has_timed_out(sim);
 }
