@@ -207,7 +207,8 @@ struct sr_core_rollback {
     uint64_t timeout_term; /* the term at the last timeout */
     uint64_t since_ms;     /* the timeout counts from here */
     uint64_t warned_ms;
-    struct sr_log_position floor;        /* the best log of this round */
+    struct sr_log_position floor;        /* the best log of a voter in this round */
+    struct sr_log_position newest;       /* the best log of any member */
     uint64_t voters[SR_CORE_VOTERS_MAX]; /* according to that log */
     size_t voter_count;
     struct sr_rollback_finding finding; /* as on disk */

@@ -84,7 +84,7 @@ static void begin_round(struct sr_core *core)
     struct sr_core_rollback *check = &core->rollback;
     check->round++;
     check->is_checking = check->is_waiting = true;
-    check->floor = position_at(core, core->persisted);
+    check->floor = check->newest = position_at(core, core->persisted);
     check->voter_count = list_voters(core, check->voters);
     for (size_t i = 0; i < core->peer_count; i++) {
         core->peers[i].rollback.has_reported = false;
@@ -174,22 +174,31 @@ static void detect_discarded_entries(struct sr_core *core, const struct sr_core_
     }
 }
 
-/* Apply rules 2 and 3 to @report. Of two equal logs, the one with fewer voters is on a member that
- * knows that the last membership change is committed. */
-static void raise_floor(struct sr_core *core, const Strongroom__RollbackCheck *report)
+/* Only a voter can win an election, so only a voter's log is a floor. */
+static struct sr_log_position electable_log(const Strongroom__RollbackCheck *report)
+{
+    return report->is_voter ? (struct sr_log_position){report->last_term, report->last_index}
+                            : (struct sr_log_position){0};
+}
+
+/* Updates the voters of rule 1, and applies rules 2 and 3. Of two equal logs, the one with fewer
+ * voters is on a member that knows that the last membership change is committed. */
+static void apply_rules(struct sr_core *core, const Strongroom__RollbackCheck *report)
 {
     struct sr_core_rollback *check = &core->rollback;
     struct sr_log_position last = {report->last_term, report->last_index};
     bool has_fewer = report->n_voters > 0 && report->n_voters < check->voter_count;
-    sr_core_election_abstain(core, report->term > report->stored_term ? report->term
-                                                                      : report->stored_term);
-    if (check->is_checking &&
-        (is_ahead(last, check->floor) || (has_fewer && !is_ahead(check->floor, last)))) {
-        check->floor = last;
+    if (is_ahead(last, check->newest) || (has_fewer && !is_ahead(check->newest, last))) {
+        check->newest = last;
         check->voter_count = report->n_voters;
         for (size_t i = 0; i < report->n_voters; i++) {
             check->voters[i] = report->voters[i];
         }
+    }
+    sr_core_election_abstain(core, report->term > report->stored_term ? report->term
+                                                                      : report->stored_term);
+    if (check->is_checking && is_ahead(electable_log(report), check->floor)) {
+        check->floor = electable_log(report);
     }
 }
 
@@ -197,7 +206,7 @@ static void take_report(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__RollbackCheck *report)
 {
     struct sr_core_rollback *check = &core->rollback;
-    struct sr_log_position last = {report->last_term, report->last_index};
+    struct sr_log_position last = electable_log(report);
     bool is_detected = detect_rollback(core, peer, report);
     detect_discarded_entries(core, peer, last);
     /* The member of a finding can lower it: it may have lost entries that it had not synced. */
@@ -206,7 +215,7 @@ static void take_report(struct sr_core *core, struct sr_core_peer *peer,
         store_finding(core, peer->id, last);
     }
     if (check->is_checking || is_detected) {
-        raise_floor(core, report);
+        apply_rules(core, report);
     }
 }
 
@@ -240,7 +249,7 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
         sender->has_reported = true;
         take_report(core, peer, report);
     } else if (report->your_round == core->rollback.round && core->rollback.is_waiting) {
-        raise_floor(core, report); /* the missing voter may have been removed since */
+        apply_rules(core, report); /* the missing voter may have been removed since */
     }
 }
 
@@ -259,12 +268,11 @@ static void send_report(struct sr_core *core, struct sr_core_peer *peer)
     report.rolled_back = core->rollback.finding.member != 0;
     report.stored_term = peer->rollback.stored_before.term;
     report.stored_index = peer->rollback.stored_before.index;
-    if (sr_core_is_voter(core, core->options.self)) { /* only a voter can win an election */
-        report.last_term = sr_core_term_of(core, core->log_last);
-        report.last_index = core->log_last;
-        report.voters = voters;
-        report.n_voters = list_voters(core, voters);
-    }
+    report.is_voter = sr_core_is_voter(core, core->options.self);
+    report.last_term = sr_core_term_of(core, core->log_last);
+    report.last_index = core->log_last;
+    report.voters = voters;
+    report.n_voters = list_voters(core, voters);
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_ROLLBACK_CHECK;
     envelope.rollback_check = &report;
     if (sr_core_send(core, peer, &envelope, NULL, 0)) {
@@ -301,7 +309,7 @@ static void advance_check(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
     uint64_t timeout_ms = core->options.rollback_timeout_ms;
-    /* A member that joins with an empty log knows no voters until one has reported. */
+    /* A member that joins with an empty log knows no voters until a member has reported them. */
     if (check->is_waiting && check->voter_count > 0 && find_missing_voter(core) == 0) {
         check->is_waiting = false;
         check->since_ms = core->now_ms;

@@ -307,6 +307,27 @@ static void a_promotion_after_an_uncommitted_write_is_rolled_back(uint64_t seed)
     roll_back_promotion(seed, true);
 }
 
+/* The other voters of the victim's copy have become learners. Only they can name the new voter. */
+static void the_voters_of_the_copy_are_learners_now(uint64_t seed)
+{
+    init(seed, 4);
+    sim.initial = 3;
+    elect(3);
+    unsigned voters = 1u << victim | 8;
+    sim_propose_record(&sim, leader,
+                       (struct sim_record){.voters = voters, .learners = 0xf & ~voters});
+    sim_run(&sim, 200, NULL);
+    start(3);
+    assert_true(sim_run(&sim, 20000, sim_members_settled));
+    write_one(victim);
+    sim_crash(&sim, 3);
+    roll_back();
+    start(victim);
+    sim_run(&sim, TIMEOUT_MS / 2, NULL);
+    assert_true(sim.nodes[victim].core->rollback.is_waiting);
+    finish();
+}
+
 /* ---- the cluster goes on ---- */
 
 static bool drop_entries(struct sim *s, size_t from, size_t to, const struct sr_frame *frame)
@@ -571,6 +592,7 @@ int main(void)
         SCENARIO(a_leader_restarts_during_the_check),
         SCENARIO(a_promotion_is_rolled_back),
         SCENARIO(a_promotion_after_an_uncommitted_write_is_rolled_back),
+        SCENARIO(the_voters_of_the_copy_are_learners_now),
         SCENARIO(the_power_fails_during_the_first_election),
         SCENARIO(one_member_is_dead_and_another_rolled_back),
         SCENARIO(removing_the_missing_voter_ends_the_wait),
