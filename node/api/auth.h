@@ -75,7 +75,8 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
 
 /* users_tick.c: what a node tells the others of users without being asked */
 void service_users_tick(struct sr_service *service, uint64_t now_ns);
-/* Propose @change on this node's own account. Nobody waits for its outcome. */
-void service_tell(struct sr_service *service, Strongroom__AuthChange *change);
+/* Propose @change on this node's own account. No call waits for its outcome. False: consensus has
+ * not accepted it. */
+bool service_tell(struct sr_service *service, Strongroom__AuthChange *change);
 
 #endif

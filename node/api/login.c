@@ -11,6 +11,9 @@
  * it made the token. As long as that session is young, the client gets the same token again, which
  * costs neither a hash nor an entry of the log.
  *
+ * Every password that is compared counts toward the lockout (decision 0077). One that misses the
+ * cache counts at once and evicts the entry, because its client need not wait for the hash.
+ *
  * Whoever is refused learns nothing of the reason: not by the text, and not by the time, since a
  * password is hashed also for a user who does not exist, has none, or is locked out.
  */
@@ -31,6 +34,8 @@
 #include "storage/keys/seal.h"
 
 #define KEY_BYTES 32
+/* In place of a user's `since`: the hash only takes time, and its failure is not counted. */
+#define NO_USER UINT64_MAX
 
 struct remembered {
     char user[SR_USER_NAME_BYTES_MAX + 1]; /* "": unused */
@@ -51,7 +56,8 @@ struct service_logins {
     uint8_t token_secret[SR_TOKEN_SECRET_BYTES]; /* a token is made of this and a number */
     uint8_t password_key[KEY_BYTES];
     uint64_t last_number;
-    size_t next; /* the place that is used next */
+    size_t next;                                /* the place that is used next */
+    char uncounted[SR_USER_NAME_BYTES_MAX + 1]; /* a user whose failure is not proposed yet */
     struct remembered remembered[SR_LOGINS_REMEMBERED_MAX];
     struct hashed hashed[HASHED_COUNT];
 };
@@ -89,17 +95,19 @@ static struct remembered *find_remembered(struct service_logins *logins, const c
     return NULL;
 }
 
-/* The last good login of @user, if @password was right then and still is. */
-static const struct remembered *recall(struct service_logins *logins,
-                                       const Strongroom__UserRecord *user, const char *password)
+/* The last good login of @user, if its password has not changed since. */
+static struct remembered *recall(struct service_logins *logins, const Strongroom__UserRecord *user)
+{
+    struct remembered *known = find_remembered(logins, user->name);
+    return known != NULL && known->since == user->since ? known : NULL;
+}
+
+static bool matches(const struct service_logins *logins, const struct remembered *known,
+                    const char *password)
 {
     uint8_t hash[KEY_BYTES];
-    const struct remembered *known = find_remembered(logins, user->name);
-    if (known == NULL || known->since != user->since) {
-        return NULL;
-    }
     hash_with_key(logins, password, hash);
-    return CRYPTO_memcmp(hash, known->password, sizeof(hash)) == 0 ? known : NULL;
+    return CRYPTO_memcmp(hash, known->password, sizeof(hash)) == 0;
 }
 
 static void remember(struct service_logins *logins, const char *user, uint64_t since,
@@ -215,7 +223,38 @@ static void begin_session(struct sr_service *service, struct sr_call *call, char
 
 /* ---- Passwords ---- */
 
-static void refuse(struct sr_service *service, struct sr_call *call, char *user)
+/* Propose the failure that is not counted yet, if any. False: consensus is busy, and no password
+ * may be compared. */
+static bool flush_failure(struct sr_service *service)
+{
+    char *user = service->logins->uncounted;
+    Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
+    change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
+    change.failed_login = user;
+    if (user[0] != 0 && service_tell(service, &change)) {
+        user[0] = 0;
+    }
+    return user[0] == 0;
+}
+
+/* flush_failure must have succeeded. A user with a longer name has no password. */
+static void count_failure(struct sr_service *service, const char *user)
+{
+    if (service_login_rules(service)->attempts_max > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
+        memcpy(service->logins->uncounted, user, strlen(user) + 1);
+        (void)flush_failure(service);
+    }
+}
+
+/* NULL: the user does not exist, or is locked out. */
+static const Strongroom__UserRecord *unlocked_user(struct sr_service *service, const char *name)
+{
+    return sr_access_is_locked(service->access, name, sr_clock_wall_ms())
+               ? NULL
+               : sr_access_user(service->access, name);
+}
+
+static void refuse(struct sr_service *service, struct sr_call *call, const char *user)
 {
     unsigned left_out = 0;
     bool exists = sr_access_user(service->access, user) != NULL;
@@ -223,13 +262,6 @@ static void refuse(struct sr_service *service, struct sr_call *call, char *user)
         /* Who does not exist may be a password in the wrong field. */
         sr_log(SR_LOG_WARN, "audit", "login refused", "user=\"%s\" actor=\"%s\" not_logged=%u",
                exists ? user : "", call->actor, left_out);
-    }
-    if (exists && service_login_rules(service)->attempts_max > 0 &&
-        !sr_access_is_locked(service->access, user, sr_clock_wall_ms())) {
-        Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-        change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
-        change.failed_login = user;
-        service_tell(service, &change);
     }
     sr_call_fail_api(call, SR_API_AUTHENTICATION_FAILED);
 }
@@ -241,15 +273,19 @@ static void on_checked(struct sr_service *service, struct sr_call *call, uint64_
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)service_unpack_again(service, call);
     service_access_catch_up(service);
-    if (request == NULL) {
-        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS); /* memory is short */
+    if (request == NULL || !flush_failure(service)) {
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+    } else if (since == NO_USER || unlocked_user(service, request->name) == NULL) {
+        refuse(service, call, request->name);
     } else if (answer->error != SR_API_NONE) {
-        sr_secret_wipe(request->password, strlen(request->password));
+        count_failure(service, request->name);
         refuse(service, call, request->name);
     } else {
         remember(service->logins, request->name, since, request->password);
-        sr_secret_wipe(request->password, strlen(request->password));
         begin_session(service, call, request->name, since);
+    }
+    if (request != NULL) {
+        sr_secret_wipe(request->password, strlen(request->password));
     }
     sr_arena_reset(&service->arena);
 }
@@ -267,15 +303,21 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_AUTH_NOT_ENABLED);
         return;
     }
-    const Strongroom__UserRecord *user = sr_access_user(service->access, request->name);
-    if (user != NULL && sr_access_is_locked(service->access, user->name, sr_clock_wall_ms())) {
+    if (!flush_failure(service)) {
+        sr_secret_wipe(request->password, strlen(request->password));
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+        return;
+    }
+    const Strongroom__UserRecord *user = unlocked_user(service, request->name);
+    struct remembered *known = user == NULL ? NULL : recall(service->logins, user);
+    if (known != NULL && !matches(service->logins, known, request->password)) {
+        sr_secret_wipe(known, sizeof(*known));
+        count_failure(service, user->name);
         user = NULL;
     }
-    const struct remembered *known =
-        user == NULL ? NULL : recall(service->logins, user, request->password);
-    if (known == NULL) {
+    if (user == NULL || known == NULL) {
         service_password_ask(service, call, request->name, request->password,
-                             user == NULL ? "" : user->hash, user == NULL ? 0 : user->since,
+                             user == NULL ? "" : user->hash, user == NULL ? NO_USER : user->since,
                              on_checked);
     } else if (known->number != 0 && !sr_access_has_failed(service->access, user->name) &&
                is_young(service, known->number)) {

@@ -14,7 +14,7 @@
 /* How often uses are told, at most. */
 #define USES_MS 60000
 
-void service_tell(struct sr_service *service, Strongroom__AuthChange *change)
+bool service_tell(struct sr_service *service, Strongroom__AuthChange *change)
 {
     char nobody[] = "";
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
@@ -30,7 +30,9 @@ void service_tell(struct sr_service *service, Strongroom__AuthChange *change)
     if (sr_command_pack(&command, &proposal->command) != SR_API_NONE ||
         !sr_consensus_propose(service->context->consensus, proposal)) {
         sr_proposal_free(proposal);
+        return false;
     }
+    return true;
 }
 
 static void tell_rules(struct sr_service *service)
@@ -43,7 +45,7 @@ static void tell_rules(struct sr_service *service)
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
         change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_RULES;
         change.rules = service_unconst(&service->context->login_rules);
-        service_tell(service, &change);
+        (void)service_tell(service, &change);
     }
 }
 
@@ -76,7 +78,7 @@ static void tell_uses(struct sr_service *service)
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
         change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USES;
         change.uses = &all;
-        service_tell(service, &change);
+        (void)service_tell(service, &change);
     }
     sr_free(uses);
     sr_free(pointers);

@@ -74,6 +74,24 @@ static void make_room(Strongroom__SessionsRecord *record, const char *user)
     }
 }
 
+static size_t find_failed(const Strongroom__SessionsRecord *record, const char *user)
+{
+    size_t at = 0;
+    while (at < record->n_failed && strcmp(record->failed[at]->user, user) != 0) {
+        at++;
+    }
+    return at;
+}
+
+static bool is_locked(const Strongroom__SessionsRecord *record, const Strongroom__LoginRules *rules,
+                      const char *user, uint64_t date_ms)
+{
+    size_t at = find_failed(record, user);
+    return rules != NULL && rules->attempts_max > 0 && at < record->n_failed &&
+           record->failed[at]->count >= rules->attempts_max &&
+           time_since(record->failed[at]->last_ms, date_ms) <= rules->lockout_ms;
+}
+
 static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsRecord *record,
                                 const Strongroom__UsersRecord *users,
                                 const Strongroom__Login *login, uint64_t date_ms)
@@ -86,6 +104,9 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsReco
     if (!found || users->users[at]->since != login->since ||
         login->token_sha256.len != SR_SESSION_TOKEN_BYTES) {
         return SR_API_AUTHENTICATION_FAILED; /* another password counts by now */
+    }
+    if (is_locked(record, users->rules, login->user, date_ms)) {
+        return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
     }
     if (users->rules != NULL) {
         (void)end_sessions(record, is_long_over,
@@ -127,15 +148,6 @@ static bool note_uses(const Strongroom__SessionsRecord *record, const Strongroom
 }
 
 /* ---- Wrong passwords ---- */
-
-static size_t find_failed(const Strongroom__SessionsRecord *record, const char *user)
-{
-    size_t at = 0;
-    while (at < record->n_failed && strcmp(record->failed[at]->user, user) != 0) {
-        at++;
-    }
-    return at;
-}
 
 static bool forget_failed(Strongroom__SessionsRecord *record, const char *user)
 {

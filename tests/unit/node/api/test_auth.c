@@ -312,16 +312,22 @@ static void uses_are_told_to_the_others(void **state)
 
 /* ---- Lockout ---- */
 
-static void guessing_locks_a_user_out(void **state)
+/* Three wrong passwords lock anna out. */
+static void configure_lockout(struct world *world)
 {
-    struct world *world = *state;
-    char token[128];
     world->context.login_rules.attempts_max = 3;
     world->context.login_rules.lockout_ms = 3600000;
     configure(world);
     consensus.info.is_leader = true;
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS); /* the leader's rules count */
     commit(world);
+}
+
+static void guessing_locks_a_user_out(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure_lockout(world);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     for (int i = 0; i < 3; i++) {
         expect_error(log_in(world, "anna", "wrong"), SR_API_AUTHENTICATION_FAILED);
@@ -339,6 +345,89 @@ static void guessing_locks_a_user_out(void **state)
     request.name = text("nobody");
     expect_error(call_as(world, root, path, &request.base), SR_API_USER_NOT_FOUND);
     (void)token_of(log_in(world, "anna", "anna"));
+}
+
+/* A login of anna that has passed its read index. */
+static struct test_call *start_login(struct world *world, const char *password)
+{
+    Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
+    request.name = text("anna");
+    request.password = text(password);
+    struct test_call *test = call(world, AUTH "Authenticate", &request.base);
+    answer_reads(world, SR_API_NONE);
+    turns(world);
+    return test;
+}
+
+static void await_answer(struct world *world, const struct test_call *test)
+{
+    while (!test->answered) {
+        await_mail(world);
+    }
+}
+
+static bool is_locked(struct world *world)
+{
+    struct sr_access *access = sr_access_new();
+    (void)sr_access_catch_up(access, world->store);
+    bool locked = sr_access_is_locked(access, "anna", sr_clock_wall_ms());
+    sr_access_free(access);
+    return locked;
+}
+
+/* The cache answers at once. So a client that gets no answer knows that its guess was wrong. */
+static void a_guess_that_misses_the_cache_counts_at_once(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    (void)token_of(log_in(world, "anna", "anna"));
+    struct test_call *guess = start_login(world, "wrong");
+    assert_non_null(consensus.proposals);
+    struct test_call *right = start_login(world, "anna");
+    expect_open(right); /* the cache answers no second guess */
+    call_cancel(world, right);
+    await_answer(world, guess);
+    expect_error(guess, SR_API_AUTHENTICATION_FAILED);
+    for (int i = 0; i < 2; i++) {
+        commit(world);
+        assert_false(is_locked(world)); /* the first guess counted only once */
+        expect_error(log_in(world, "anna", "wrong"), SR_API_AUTHENTICATION_FAILED);
+    }
+    commit(world);
+    assert_true(is_locked(world));
+}
+
+static void concurrent_guesses_do_not_outrun_the_lockout(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    for (int i = 0; i < 3; i++) {
+        struct test_call *guess = start_login(world, "wrong");
+        await_answer(world, guess);
+        expect_error(guess, SR_API_AUTHENTICATION_FAILED);
+    }
+    size_t before = consensus.proposal_count;
+    struct test_call *right = start_login(world, "anna");
+    while (consensus.proposal_count == before) {
+        await_mail(world);
+    }
+    expect_error(finished(world, right), SR_API_AUTHENTICATION_FAILED);
+}
+
+static void a_failure_counts_although_consensus_was_busy(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    for (int i = 0; i < 3; i++) {
+        struct test_call *guess = start_login(world, "wrong");
+        consensus.refuse = i == 2;
+        await_answer(world, guess);
+        expect_error(guess, SR_API_AUTHENTICATION_FAILED);
+    }
+    consensus.refuse = false;
+    commit(world);
+    expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
+    assert_true(is_locked(world));
 }
 
 /* ---- Who else ---- */
@@ -679,6 +768,9 @@ int main(void)
         TEST(tokens_end),
         TEST(uses_are_told_to_the_others),
         TEST(guessing_locks_a_user_out),
+        TEST(a_guess_that_misses_the_cache_counts_at_once),
+        TEST(concurrent_guesses_do_not_outrun_the_lockout),
+        TEST(a_failure_counts_although_consensus_was_busy),
         TEST(a_certificate_is_a_user_if_there_is_one),
         TEST(administrators_change_the_cluster_but_no_users),
         TEST(a_refusal_waits_until_the_node_is_up_to_date),
