@@ -9,6 +9,7 @@
 #include "storage/etcd/export.h"
 #include "node/api/auth.h"
 #include "node/api/job.h"
+#include "node/api/method.h"
 
 /* As large as etcd's. */
 #define BLOB_BYTES_MAX  ((size_t)32 * 1024)
@@ -123,7 +124,13 @@ static void export_turn(struct sr_service *service, struct service_stream *strea
 {
     struct export *export = sr_container(stream, struct export, job.stream);
     bool ended = atomic_load(&export->job.ended);
-    if (send_blobs(service, export)) {
+    enum sr_api_error error = service_authorize_again(service, stream->call);
+    if (error == SR_API_NONE) {
+        error = service_permits_export(service, stream->call);
+    }
+    if (error != SR_API_NONE) {
+        service_stream_fail(service, stream, error);
+    } else if (send_blobs(service, export)) {
         service_stream_end(service, stream);
     } else if (ended && export->status != SR_OK) {
         service_stream_fail(service, stream, service_job_error(export->status));

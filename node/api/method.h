@@ -47,5 +47,7 @@ enum sr_api_error service_refusal(struct sr_service *service, const struct sr_ca
 enum sr_api_error service_access_refusal(struct sr_service *service, const struct sr_call *call,
                                          const struct service_method *method,
                                          const ProtobufCMessage *message);
+/* Why the client of a running GUARDED call may no longer make it. */
+enum sr_api_error service_authorize_again(struct sr_service *service, const struct sr_call *call);
 
 #endif

@@ -11,6 +11,8 @@
  *
  * A turn works on the first SR_LONG_READS_MAX of the list, and only a sent message moves a stream
  * to its end. So no more than that many have a part of a message.
+ *
+ * The call is authorized again before each slice.
  */
 #include "base/check.h"
 #include "base/log.h"
@@ -23,6 +25,7 @@ struct range_stream {
     struct service_stream stream;
     struct sr_list turn; /* in service.ranges, or in no list: the client has no room */
     struct sr_arena arena;
+    const Etcdserverpb__RangeRequest *request; /* in `arena` */
     struct sr_range *range;
     struct sr_buf message; /* complete, and not sent yet */
     bool is_last;          /* `message` is the last one */
@@ -118,6 +121,7 @@ void service_range_stream_begin(struct sr_service *service, struct service_pendi
         sr_call_fail_api(call, error);
         return;
     }
+    own->request = request;
     own->range = sr_range_new_chunked(request);
     service_stream_begin(service, &own->stream, call, &kind);
     range_turn(service, &own->stream);
@@ -188,8 +192,12 @@ void service_range_streams_read(struct sr_service *service, struct sr_view *view
     for (unsigned i = 0; i < SR_LONG_READS_MAX && at != &service->ranges; i++) {
         struct range_stream *own = sr_container(at, struct range_stream, turn);
         at = at->next;
-        if ((own->message.size > 0 || read_slice(service, own, view, term)) &&
-            own->message.size > 0) {
+        enum sr_api_error error =
+            service_permits_request(service, own->stream.call, &own->request->base);
+        if (error != SR_API_NONE) {
+            service_stream_fail(service, &own->stream, error);
+        } else if ((own->message.size > 0 || read_slice(service, own, view, term)) &&
+                   own->message.size > 0) {
             send_message(service, own);
         }
     }

@@ -43,6 +43,13 @@ static bool is_for_administrators(struct sr_service *service, const struct servi
            ((method->also & ROOT) != 0 && !sr_access_record(service->access)->enabled);
 }
 
+/* Why the user of a GUARDED call may not make it, if its certificate may. */
+static enum sr_api_error guarded_refusal(struct sr_service *service, const struct sr_call *call)
+{
+    return service->context->administrator_count > 0 ? SR_API_NONE
+                                                     : service_permits_root(service, call);
+}
+
 /* Administrators have been checked before. */
 enum sr_api_error service_access_refusal(struct sr_service *service, const struct sr_call *call,
                                          const struct service_method *method,
@@ -52,11 +59,17 @@ enum sr_api_error service_access_refusal(struct sr_service *service, const struc
         return SR_API_NONE;
     }
     if (is_guarded(method, message)) {
-        return service->context->administrator_count > 0 ? SR_API_NONE
-                                                         : service_permits_root(service, call);
+        return guarded_refusal(service, call);
     }
     return (method->also & ROOT) != 0 ? service_permits_root(service, call)
                                       : service_permits_request(service, call, message);
+}
+
+enum sr_api_error service_authorize_again(struct sr_service *service, const struct sr_call *call)
+{
+    service_access_catch_up(service);
+    return service_is_administrator(service, call) ? guarded_refusal(service, call)
+                                                   : SR_API_NOT_ADMINISTRATOR;
 }
 
 enum sr_api_error service_refusal(struct sr_service *service, const struct sr_call *call,

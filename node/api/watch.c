@@ -209,14 +209,28 @@ static bool is_over(const struct watch_stream *stream)
     return true;
 }
 
+/* Go clients give up on UNAUTHENTICATED. On UNAVAILABLE they log in again and resume. */
+static void fail_denied(struct sr_service *service, struct watch_stream *watch)
+{
+    struct sr_call *call = watch->stream.call;
+    if (watch->denied != SR_API_INVALID_TOKEN) {
+        service_stream_fail(service, &watch->stream, watch->denied);
+        return;
+    }
+    service_stream_cancel(service, &watch->stream);
+    sr_call_fail(call, SR_GRPC_UNAVAILABLE,
+                 "strongroom: the auth token of this call is no longer valid: log in again");
+}
+
 static void on_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
 {
     struct watch_stream *watch = stream_of(stream);
     if (watch_lacks_audit(service->watches, watch)) {
         watch->denied = SR_API_LEADER_CHANGED; /* which makes every client watch again */
     }
+    watch_check_token(service->watches, watch);
     if (watch->denied != SR_API_NONE) {
-        service_stream_fail(service, stream, watch->denied);
+        fail_denied(service, watch);
         return;
     }
     if (is_over(watch)) {
@@ -273,7 +287,9 @@ void watch_take_first(struct service_watches *watches, struct watch_stream *watc
         return; /* now it waits for its entry in the audit log */
     }
     sr_buf_close(&watch->first);
-    if (!is_taken) {
+    if (watch->denied != SR_API_NONE) {
+        fail_denied(watches->service, watch);
+    } else if (!is_taken) {
         service_stream_fail(watches->service, &watch->stream, SR_API_TOO_MANY_REQUESTS);
     } else {
         sr_call_resume(watch->stream.call); /* further requests have waited meanwhile */

@@ -3,6 +3,9 @@
  * What users may watch. It is asked when a watcher is created, and again whenever users, roles or
  * permissions have changed: a watcher that is not permitted any more gets no event from then on.
  *
+ * A call cannot change its token. When that is no longer valid, the whole call ends, so that its
+ * client resumes on a new one (decision 0077). An open call counts as a use of its token.
+ *
  * This node may not have heard yet of a login or a permission. So before it refuses a watcher, it
  * catches up, and the request comes again.
  */
@@ -95,10 +98,14 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
                                 const char **ret_reason)
 {
     struct sr_service *service = watches->service;
-    Strongroom__Caller caller;
     service_access_catch_up(service);
     enum sr_api_error error = service_permits(service, stream->stream.call, SR_RIGHT_READ,
                                               interval->begin, interval->end);
+    if (error == SR_API_INVALID_TOKEN && stream->was_admitted) {
+        stream->denied = error;
+        return WATCH_LATER;
+    }
+    stream->was_admitted |= error == SR_API_NONE || error == SR_API_PERMISSION_DENIED;
     bool is_final = stream->is_caught_up;
     bool is_recorded = stream->is_recorded;
     stream->is_caught_up = false;
@@ -124,45 +131,40 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
         *ret_reason = watches->refusal;
         return WATCH_REFUSED;
     }
-    (void)service_identify(service, stream->stream.call, &caller);
-    (void)snprintf(stream->user, sizeof(stream->user), "%s", caller.user);
-    stream->user_since = caller.since;
     return WATCH_PERMITTED;
 }
 
 /* ---- Later ---- */
 
-/* Why the user of @stream is nobody any more. Its token may have ended meanwhile: that does not end
- * a watch, as in etcd, but another password does. */
-static enum sr_api_error identify_again(struct sr_service *service, struct watch_stream *stream)
+void watch_check_token(struct service_watches *watches, struct watch_stream *stream)
 {
     Strongroom__Caller caller;
-    if (stream->user[0] == 0) { /* authentication was off */
-        enum sr_api_error error = service_identify(service, stream->stream.call, &caller);
-        (void)snprintf(stream->user, sizeof(stream->user), "%s", caller.user);
-        stream->user_since = caller.since;
-        return error;
+    const struct sr_call *call = stream->stream.call;
+    service_access_catch_up(watches->service);
+    if (stream->was_admitted && call->token[0] != 0 &&
+        service_identify(watches->service, call, &caller) == SR_API_INVALID_TOKEN) {
+        stream->denied = SR_API_INVALID_TOKEN;
     }
-    strongroom__caller__init(&caller);
-    caller.user = stream->user;
-    caller.since = stream->user_since;
-    return sr_access_identify(service->access, &caller);
 }
 
 /* Cancel what the user of @stream may not watch any more. */
 static void check_stream(struct service_watches *watches, struct watch_stream *stream)
 {
     struct sr_service *service = watches->service;
-    enum sr_api_error nobody = identify_again(service, stream);
+    Strongroom__Caller caller;
+    enum sr_api_error nobody = service_identify(service, stream->stream.call, &caller);
+    if (nobody == SR_API_INVALID_TOKEN && stream->was_admitted) {
+        stream->denied = nobody;
+        return;
+    }
     struct sr_list *next = NULL;
     for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = next) {
         struct watcher *watcher = sr_container(at, struct watcher, of_stream);
         const struct sr_interval interval = watch_set_interval(watcher->set);
         next = at->next;
         if (watcher->state == WATCHER_GIVEN_UP ||
-            (nobody == SR_API_NONE &&
-             sr_access_permits(service->access, stream->user, SR_RIGHT_READ, interval.begin,
-                               interval.end))) {
+            (nobody == SR_API_NONE && sr_access_permits(service->access, caller.user, SR_RIGHT_READ,
+                                                        interval.begin, interval.end))) {
             continue;
         }
         enum sr_api_error error = nobody != SR_API_NONE ? nobody : SR_API_PERMISSION_DENIED;

@@ -38,9 +38,8 @@ struct watch_stream {
     uint64_t progress_ns; /* when to tell the progress next */
     int64_t compacted;    /* the compact revision that progress was last sent for */
 
-    /* Who watches (watch_access.c); empty while authentication is off. */
-    char user[SR_ACTOR_BYTES_MAX + 1];
-    uint64_t user_since;
+    /* Authorization and audit (watch_access.c). */
+    bool was_admitted;        /* a watcher was permitted, or the call's user was identified */
     enum sr_api_error denied; /* its client cannot be told so: the next tick ends the call */
     bool is_caught_up;        /* this node, since the client's request came first */
     bool is_recorded;         /* that request, in the audit log */
@@ -164,6 +163,8 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
 /* Whether the audit has a new policy, which covers what @stream watches. Then it must end, and its
  * client watches again. */
 bool watch_lacks_audit(struct service_watches *watches, struct watch_stream *stream);
+/* If the token of @stream is no longer valid, set `denied`. Call it on every tick. */
+void watch_check_token(struct service_watches *watches, struct watch_stream *stream);
 /* If users, roles or permissions have changed, cancel what is not permitted any more. To be called
  * after a view was opened and before its events are sent. */
 void watch_check_users(struct service_watches *watches);

@@ -2,6 +2,8 @@
 """Users and roles by Debian's etcdctl and python3-etcd3, on three nodes."""
 
 import concurrent.futures
+import contextlib
+import subprocess
 import time
 
 import etcd3
@@ -164,6 +166,28 @@ def test_a_token_works_everywhere_and_survives_a_restart(guarded):
         node.start()
     for node in guarded.nodes:
         wait_for(lambda node=node: serves(guarded, node, tokens[0]), f"{node.name} to serve")
+
+
+def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 1, login={"token_age_ms": 2000})) as cluster:
+        cluster.start()
+        setup_users(cluster)
+        revision = cluster.etcdctl_json(*WRITER, "put", "care/a", "first")["header"]["revision"]
+        command = cluster.etcdctl_command(*READER, "watch", "care/a", "--rev", str(revision))
+        with subprocess.Popen(["timeout", str(PATIENCE_S), *command], stdout=subprocess.PIPE, text=True) as watch:
+            try:
+                assert [watch.stdout.readline() for _ in range(3)][2] == "first\n"
+                with cluster.nodes[0].channel() as channel:  # this token is no older than etcdctl's
+                    token = etcdrpc.AuthStub(channel).Authenticate(
+                        etcdrpc.AuthenticateRequest(name="reader", password="rrr"), timeout=PATIENCE_S).token
+                    request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(key=b"care/a"))
+                    with pytest.raises(grpc.RpcError, match="log in again"):
+                        list(etcdrpc.WatchStub(channel).Watch(iter([request]), metadata=[("token", token)],
+                                                              timeout=PATIENCE_S))
+                cluster.etcdctl(*WRITER, "put", "care/a", "second")
+                assert [watch.stdout.readline() for _ in range(3)][2] == "second\n"
+            finally:
+                watch.terminate()
 
 
 def test_a_flood_of_logins_does_not_stop_others(guarded):

@@ -688,6 +688,165 @@ static void watches_from_before_need_a_user_too(void **state)
     call_cancel(world, test);
 }
 
+/* ---- Long calls ---- */
+
+#define LOG_IN_AGAIN "strongroom: the auth token of this call is no longer valid: log in again"
+
+static void tick(struct world *world)
+{
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+}
+
+static void expire_tokens(struct world *world)
+{
+    world->context.login_rules.token_age_ms = 1;
+    (void)sr_clock_sleep(5, NULL);
+}
+
+static struct test_call *open_watch(struct world *world, char token[128])
+{
+    configure(world);
+    snprintf(token, 128, "%s", token_of(log_in(world, "anna", "anna")));
+    struct test_call *test = watch_as(world, token, "a", "c");
+    expect_watch(test, true, NULL, 0);
+    return test;
+}
+
+static void a_watch_ends_when_its_token_expires(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    struct test_call *test = open_watch(world, token);
+    tick(world);
+    expect_open(test);
+    expire_tokens(world);
+    tick(world);
+    expect_no_message(test); /* clients do not resume a canceled watcher */
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+
+    test = watch_as(world, token, "a", "c"); /* some clients log in only after this answer */
+    tick(world);
+    answer_reads(world, SR_API_NONE);
+    turns(world);
+    expect_watch(test, true, REFUSED("Unauthenticated", "invalid auth token"), 0);
+    call_cancel(world, test);
+}
+
+static void a_new_watcher_with_an_expired_token_ends_the_call(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    struct test_call *test = open_watch(world, token);
+    Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
+    Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
+    request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
+    request.create_request = &create;
+    create.key = bytes("b");
+    expire_tokens(world);
+    assert_false(call_say(world, test, &request.base));
+    assert_null(consensus.reads);
+    tick(world);
+    expect_no_message(test);
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+}
+
+static void a_watch_gets_no_event_after_a_password_change(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    struct test_call *test = open_watch(world, token);
+    const char *root = token_of(log_in(world, "root", "root"));
+    succeeds(set_password(world, root, "anna", "other", ""));
+    succeeds(put_as(world, root, "a"));
+    tick(world);
+    expect_no_message(test);
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+}
+
+/* A stream that has sent its first message, and waits for its client. */
+static struct test_call *open_range_stream(struct world *world, const char *token)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = bytes("a");
+    request.range_end = bytes("b");
+    request.serializable = true;
+    struct test_call *test = call_new("/etcdserverpb.KV/RangeStream", &request.base);
+    test->call.token = token;
+    call_make(world, test);
+    test->is_full = true;
+    turns(world);
+    expect_open(test);
+    assert_true(test->sent.size > 0);
+    sr_buf_clear(&test->sent);
+    return test;
+}
+
+static void a_range_stream_ends_with_its_permission_or_token(void **state)
+{
+    struct world *world = *state;
+    char anna[128];
+    char root[128];
+    put_many(world, "a", 500);
+    configure(world);
+    snprintf(anna, sizeof(anna), "%s", token_of(log_in(world, "anna", "anna")));
+    snprintf(root, sizeof(root), "%s", token_of(log_in(world, "root", "root")));
+    struct test_call *revoked = open_range_stream(world, anna);
+    struct test_call *expired = open_range_stream(world, root);
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("care");
+    succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
+    revoked->is_full = false;
+    world->handler.on_kick(world->handler.arg);
+    turns(world);
+    expect_no_message(revoked);
+    expect_error(revoked, SR_API_PERMISSION_DENIED);
+    expire_tokens(world);
+    expired->is_full = false;
+    tick(world);
+    expect_no_message(expired);
+    expect_error(expired, SR_API_INVALID_TOKEN);
+}
+
+static void an_export_ends_with_its_role(void **state)
+{
+    struct world *world = *state;
+    char root[128];
+    configure(world);
+    snprintf(root, sizeof(root), "%s", token_of(log_in(world, "root", "root")));
+    succeeds(add_role(world, root, "export"));
+    succeeds(grant_role(world, root, "root", "export"));
+    struct test_call *test = call_new_raw("/etcdserverpb.Maintenance/Snapshot", "", 0);
+    test->call.token = root;
+    test->takes_nothing = true;
+    call_make(world, test);
+    tick(world);
+    expect_open(test);
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("export");
+    succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
+    tick(world);
+    expect_error(test, SR_API_EXPORT_DENIED);
+}
+
+static void an_observer_ends_when_its_token_expires(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    configure(world);
+    snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
+    struct test_call *test = call_new_raw("/v3electionpb.Election/Observe", "\n\1a", 3);
+    test->call.token = token;
+    call_make(world, test);
+    turns(world);
+    answer_reads(world, SR_API_NONE);
+    turns(world);
+    expect_open(test);
+    expire_tokens(world);
+    tick(world);
+    turns(world);
+    expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+}
+
 /* ---- Passwords ---- */
 
 static void passwords_follow_the_rules(void **state)
@@ -780,6 +939,12 @@ int main(void)
         TEST(a_watch_ends_with_its_permission),
         TEST(a_watch_ends_while_it_asks_for_progress),
         TEST(watches_from_before_need_a_user_too),
+        TEST(a_watch_ends_when_its_token_expires),
+        TEST(a_new_watcher_with_an_expired_token_ends_the_call),
+        TEST(a_watch_gets_no_event_after_a_password_change),
+        TEST(a_range_stream_ends_with_its_permission_or_token),
+        TEST(an_export_ends_with_its_role),
+        TEST(an_observer_ends_when_its_token_expires),
         TEST(passwords_follow_the_rules),
         TEST(no_password_is_in_a_command),
         TEST(nothing_is_proposed_that_a_member_does_not_know),
