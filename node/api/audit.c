@@ -76,6 +76,13 @@ static void name_operation(const char *path, struct sr_buf *out)
     }
 }
 
+static bool reads_everything(const ProtobufCMessage *message)
+{
+    return message->descriptor == &etcdserverpb__snapshot_request__descriptor ||
+           message->descriptor == &etcdserverpb__hash_kvrequest__descriptor ||
+           message->descriptor == &etcdserverpb__hash_request__descriptor;
+}
+
 const char *service_audit_describe(struct sr_service *service, const struct sr_call *call,
                                    const ProtobufCMessage *message)
 {
@@ -89,9 +96,10 @@ const char *service_audit_describe(struct sr_service *service, const struct sr_c
             service->access, ((const Etcdserverpb__AuthenticateRequest *)message)->name);
         return user != NULL ? user->name : "";
     }
-    if (message != NULL && message->descriptor == &etcdserverpb__snapshot_request__descriptor) {
+    if (message != NULL && reads_everything(message)) {
         sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_READ, (struct sr_bytes){0});
-    } else if (message != NULL) {
+    }
+    if (message != NULL) {
         sr_audit_describe(description, message);
     }
     (void)service_identify(service, call, &caller);
@@ -152,22 +160,31 @@ enum sr_api_error service_audit_await(struct sr_service *service, struct sr_call
 
 /* ---- Which calls ---- */
 
-static bool touches(const Strongroom__V1__AuditPolicy *policy, const struct sr_buf *keys)
+static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes keys)
 {
     for (size_t i = 0; i < policy->n_reads; i++) {
-        if (sr_audit_keys_touch((struct sr_bytes){keys->data, keys->size},
-                                sr_bytes_of(policy->reads[i]), true)) {
+        if (sr_audit_keys_touch(keys, sr_bytes_of(policy->reads[i]), true)) {
             return true;
         }
     }
     return false;
 }
 
-/* This node's own prefixes count even before the policy has them. */
+/* Whether an audited key is read or compared in @keys. This node's own prefixes count even before
+ * the policy has them. */
 static bool covers(struct sr_service *service, const struct sr_buf *keys)
 {
-    return touches(service_audit_record(service)->policy, keys) ||
-           touches(&service->context->audit, keys);
+    const Strongroom__V1__AuditPolicy *policy = service_audit_record(service)->policy;
+    struct sr_reader reader = sr_reader_of(keys->data, keys->size);
+    struct sr_audit_key key;
+    for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
+        struct sr_bytes one = {keys->data + at, reader.offset - at};
+        if ((key.use == SR_AUDIT_READ || key.use == SR_AUDIT_COMPARE) &&
+            (touches(policy, one) || touches(&service->context->audit, one))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool service_audit_covers(struct sr_service *service, const struct sr_interval *interval)
@@ -179,14 +196,21 @@ bool service_audit_covers(struct sr_service *service, const struct sr_interval *
     return covers(service, keys);
 }
 
+/* Whether this node evaluates @txn outside the log. It also does that to weigh a write with ranges,
+ * and the result depends on the compares. */
+static bool is_evaluated_here(const Etcdserverpb__TxnRequest *txn)
+{
+    return (sr_txn_is_read_only(txn) || sr_txn_has_intervals(txn)) &&
+           sr_validate_txn(txn) == SR_API_NONE;
+}
+
 static bool is_audited_read(struct sr_service *service, const ProtobufCMessage *message)
 {
     struct sr_buf *keys = &service->audit->description.keys;
     sr_buf_clear(keys);
     if (message->descriptor == &etcdserverpb__range_request__descriptor ||
         (message->descriptor == &etcdserverpb__txn_request__descriptor &&
-         sr_txn_is_read_only((const Etcdserverpb__TxnRequest *)message) &&
-         sr_validate_txn((const Etcdserverpb__TxnRequest *)message) == SR_API_NONE)) {
+         is_evaluated_here((const Etcdserverpb__TxnRequest *)message))) {
         (void)sr_audit_keys_of(keys, message);
     } else if (message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor &&
                ((const Etcdserverpb__LeaseTimeToLiveRequest *)message)->keys) {
@@ -218,8 +242,7 @@ bool service_audit_admits(struct sr_service *service, struct sr_call *call,
     bool is_on = service_audit_is_on(service);
     /* It has not begun, or this node has not applied that again since its start. */
     if (!is_on && service->context->audit.n_reads > 0 &&
-        (is_audited_read(service, message) ||
-         message->descriptor == &etcdserverpb__snapshot_request__descriptor)) {
+        (is_audited_read(service, message) || reads_everything(message))) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                      "strongroom: this read must be recorded, and the audit has not begun: try "
                      "again, and see that all members run at feature level 7");

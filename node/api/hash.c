@@ -3,9 +3,12 @@
  * etcd's Hash and HashKV: whether members have the same state. HashKV reads all of it, on a thread
  * of its own. Hash is about the files of etcd, and means little there. Ours is a part of the state
  * hash, which all members have in common at the same point of the log.
+ *
+ * Both reveal values to a client that can guess them, so they count as reads of all keys.
  */
 #include "storage/etcd/hash.h"
 #include "node/api/job.h"
+#include "node/api/method.h"
 
 struct hash_job {
     struct service_job job;
@@ -52,6 +55,11 @@ static void hash_turn(struct sr_service *service, struct service_stream *stream)
         return;
     }
     struct sr_call *call = stream->call;
+    enum sr_api_error error = service_authorize_again(service, call);
+    if (error != SR_API_NONE) {
+        service_stream_fail(service, stream, error);
+        return;
+    }
     Etcdserverpb__HashKVResponse response = ETCDSERVERPB__HASH_KVRESPONSE__INIT;
     response.hash = own->result.hash;
     response.compact_revision = own->result.compact_revision;

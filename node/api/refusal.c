@@ -46,8 +46,15 @@ static bool is_for_administrators(struct sr_service *service, const struct servi
 /* Why the user of a GUARDED call may not make it, if its certificate may. */
 static enum sr_api_error guarded_refusal(struct sr_service *service, const struct sr_call *call)
 {
-    return service->context->administrator_count > 0 ? SR_API_NONE
-                                                     : service_permits_root(service, call);
+    static const struct sr_bytes zero = {(const uint8_t *)"", 1};
+    const struct service_method *method = service_method_of(call->path);
+    if (service->context->administrator_count == 0) {
+        return service_permits_root(service, call);
+    }
+    if (method->run == service_hash || method->run == service_hash_kv) {
+        return service_permits(service, call, SR_RIGHT_READ, zero, zero); /* all keys */
+    }
+    return SR_API_NONE;
 }
 
 /* Administrators have been checked before. */

@@ -13,10 +13,10 @@
 #include "storage/mvcc/state_hash.h"
 #include "storage/state/apply_internal.h"
 
-/* What changes nothing must not take much room. */
-#define FAILED_KEYS_BYTES_MAX 1024
+/* A command that was rejected before it ran must not take much room. */
+#define REJECTED_KEYS_BYTES_MAX 1024
 
-#define EVENT_BLOCK           10 /* in the state hash */
+#define EVENT_BLOCK             10 /* in the state hash */
 
 static struct sr_bytes content_of(const struct sr_buf *buf)
 {
@@ -163,14 +163,23 @@ static void describe_command(struct sr_audit_description *description,
     }
 }
 
+/* Whether @error is decided before a command runs. Any other error can tell its client what the
+ * compares of a transaction found. */
+static bool is_rejected_early(enum sr_api_error error)
+{
+    return error == SR_API_PERMISSION_DENIED || error == SR_API_USER_EMPTY ||
+           error == SR_API_INVALID_TOKEN || error == SR_API_REQUEST_ID_REUSED ||
+           error == SR_API_NO_SPACE || error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS;
+}
+
 static void take_command(struct sr_audit_description *description,
                          const Strongroom__Command *command, enum sr_api_error error,
                          struct sr_bytes *fields)
 {
     describe_command(description, command, error);
-    if (error != SR_API_NONE && description->keys.size > FAILED_KEYS_BYTES_MAX) {
+    if (is_rejected_early(error) && description->keys.size > REJECTED_KEYS_BYTES_MAX) {
         struct sr_reader keys = sr_reader_of(description->keys.data, description->keys.size);
-        description->keys.size = sr_audit_keys_take(&keys, FAILED_KEYS_BYTES_MAX).size;
+        description->keys.size = sr_audit_keys_take(&keys, REJECTED_KEYS_BYTES_MAX).size;
         sr_audit_detail(description, "more_keys", "1");
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&

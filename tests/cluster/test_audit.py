@@ -88,6 +88,8 @@ def test_every_way_of_reading_has_an_entry(audited):
     lease = m.LeaseGrantResponse.FromString(ask(audited, "Lease/LeaseGrant", m.LeaseGrantRequest(TTL=600))).ID
     ask(audited, "v3electionpb.Election/Campaign", m.CampaignRequest(name=b"person/e", lease=lease))
     one = m.RangeRequest(key=b"person/1")
+    # The node evaluates the compares of a transaction with a range before it proposes it.
+    delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"x", range_end=b"y"))
     for method, request, operation in (
             ("KV/Range", one, "range"),
             ("KV/Range", m.RangeRequest(key=b"a", range_end=b"\0", serializable=True), "range"),
@@ -96,6 +98,9 @@ def test_every_way_of_reading_has_an_entry(audited):
             ("KV/RangeStream", one, "range_stream"),
             ("KV/Txn", m.TxnRequest(failure=[m.RequestOp(request_range=one)]), "txn"),
             ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")]), "txn"),
+            ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")], success=[delete_many]), "txn"),
+            ("Maintenance/HashKV", m.HashKVRequest(), "maintenance.hash_kv"),
+            ("Maintenance/Hash", m.HashKVRequest(), "maintenance.hash"),
             ("Watch/Watch", watching(b"person/1"), "watch"),
             ("Watch/Watch", watching(b"other"), None),
             ("Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=lease, keys=True), "lease.lease_time_to_live"),

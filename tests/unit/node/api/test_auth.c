@@ -465,6 +465,30 @@ static void administrators_change_the_cluster_but_no_users(void **state)
     succeeds(add_user(world, root, "mine", "mine"));
 }
 
+/* Two hashes reveal the value that was written between them. */
+static void hashes_need_permission_to_read_everything(void **state)
+{
+    struct world *world = *state;
+    char *administrators[] = {text("tester")};
+    static const char *const paths[] = {"/etcdserverpb.Maintenance/HashKV",
+                                        "/etcdserverpb.Maintenance/Hash"};
+    Etcdserverpb__HashRequest empty = ETCDSERVERPB__HASH_REQUEST__INIT;
+    Etcdserverpb__HashKVRequest future = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    const ProtobufCMessage *requests[] = {&future.base, &empty.base};
+    future.revision = 1000;
+    configure(world);
+    world->context.administrators = administrators;
+    world->context.administrator_count = 1;
+    const char *anna = token_of(log_in(world, "anna", "anna"));
+    for (size_t i = 0; i < 2; i++) {
+        expect_error(call_as(world, "", paths[i], requests[i]), SR_API_USER_EMPTY);
+        expect_error(call_as(world, anna, paths[i], requests[i]), SR_API_PERMISSION_DENIED);
+    }
+    const char *root = token_of(log_in(world, "root", "root"));
+    expect_error(call_as(world, root, paths[0], requests[0]), SR_API_FUTURE_REVISION);
+    succeeds(call_as(world, root, paths[1], requests[1]));
+}
+
 /* This node hears of a permission later than the client. */
 static void a_refusal_waits_until_the_node_is_up_to_date(void **state)
 {
@@ -932,6 +956,7 @@ int main(void)
         TEST(a_failure_counts_although_consensus_was_busy),
         TEST(a_certificate_is_a_user_if_there_is_one),
         TEST(administrators_change_the_cluster_but_no_users),
+        TEST(hashes_need_permission_to_read_everything),
         TEST(a_refusal_waits_until_the_node_is_up_to_date),
         TEST(a_read_is_checked_when_it_begins),
         TEST(users_see_themselves),

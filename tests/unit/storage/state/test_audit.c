@@ -98,12 +98,28 @@ static void no_key_of_a_large_lease_is_left_out(void **state)
         count += *text == ':';
     }
     assert_int_equal(count, 200);
+}
 
+/* The error of a transaction tells which branch ran, and so what its compares found. */
+static void a_failed_transaction_names_every_key_that_it_observed(void **state)
+{
+    applied(*state, audit_on());
     Etcdserverpb__TxnRequest *failing = txn_request();
     for (unsigned i = 0; i < 100; i++) {
         then(failing, op_put(under(put_long(i), 1)->put));
     }
-    assert_in_range(strlen(entries_of(*state, txn(failing))), 800, 1100);
+    then(failing, op_txn(when(txn_request(), compare_value("record", 0, "guess"))));
+    const char *text = entries_of(*state, txn(failing));
+    assert_non_null(strstr(text, "txn LEASE_NOT_FOUND"));
+    assert_non_null(strstr(text, "c:record"));
+
+    /* One that is rejected before it runs has observed nothing, and its entry stays small. */
+    applied(*state, with_id(txn(txn_request()), 1));
+    Strongroom__Command *rejected = with_id(txn(failing), 1);
+    rejected->request_digest++;
+    text = entries_of(*state, rejected);
+    assert_non_null(strstr(text, "txn REQUEST_ID_REUSED more_keys=1"));
+    assert_in_range(strlen(text), 800, 1100);
 }
 
 static Strongroom__Command *pruning(struct sr_buf *mark, uint64_t member_id)
@@ -219,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         commands_test(each_command_has_its_entry),
         commands_test(no_key_of_a_large_lease_is_left_out),
+        commands_test(a_failed_transaction_names_every_key_that_it_observed),
         commands_test(pruning_takes_two_clocks_and_our_key),
         commands_test(a_broken_snapshot_goes_on_within_the_audit_log),
     };
