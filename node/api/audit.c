@@ -83,6 +83,13 @@ static bool reads_everything(const ProtobufCMessage *message)
            message->descriptor == &etcdserverpb__hash_request__descriptor;
 }
 
+/* Any key may be among those of a lease. */
+static bool lists_lease_keys(const ProtobufCMessage *message)
+{
+    return message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor &&
+           ((const Etcdserverpb__LeaseTimeToLiveRequest *)message)->keys;
+}
+
 const char *service_audit_describe(struct sr_service *service, const struct sr_call *call,
                                    const ProtobufCMessage *message)
 {
@@ -96,7 +103,7 @@ const char *service_audit_describe(struct sr_service *service, const struct sr_c
             service->access, ((const Etcdserverpb__AuthenticateRequest *)message)->name);
         return user != NULL ? user->name : "";
     }
-    if (message != NULL && reads_everything(message)) {
+    if (message != NULL && (reads_everything(message) || lists_lease_keys(message))) {
         sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_READ, (struct sr_bytes){0});
     }
     if (message != NULL) {
@@ -212,12 +219,21 @@ static bool is_audited_read(struct sr_service *service, const ProtobufCMessage *
         (message->descriptor == &etcdserverpb__txn_request__descriptor &&
          is_evaluated_here((const Etcdserverpb__TxnRequest *)message))) {
         (void)sr_audit_keys_of(keys, message);
-    } else if (message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor &&
-               ((const Etcdserverpb__LeaseTimeToLiveRequest *)message)->keys) {
-        sr_audit_keys_add_prefix(keys, SR_AUDIT_READ,
-                                 (struct sr_bytes){0}); /* any may be among them */
+    } else if (lists_lease_keys(message)) {
+        sr_audit_keys_add_prefix(keys, SR_AUDIT_READ, (struct sr_bytes){0});
     }
     return keys->size > 0 && covers(service, keys);
+}
+
+/* Whether @message returns anything of an audited key. A write can, by its compares or prev_kv. */
+static bool observes_audited_keys(struct sr_service *service, const ProtobufCMessage *message)
+{
+    if (reads_everything(message) || is_audited_read(service, message)) {
+        return true;
+    }
+    struct sr_buf *keys = &service->audit->description.keys;
+    sr_buf_clear(keys);
+    return sr_audit_keys_of(keys, message) && covers(service, keys);
 }
 
 /* This node has applied a command that is younger than the call. So it has caught up, too. */
@@ -241,8 +257,7 @@ bool service_audit_admits(struct sr_service *service, struct sr_call *call,
     bool is_flagged = (flags & (AUDITED | NOTED)) != 0;
     bool is_on = service_audit_is_on(service);
     /* It has not begun, or this node has not applied that again since its start. */
-    if (!is_on && service->context->audit.n_reads > 0 &&
-        (is_audited_read(service, message) || reads_everything(message))) {
+    if (!is_on && service->context->audit.n_reads > 0 && observes_audited_keys(service, message)) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                      "strongroom: this read must be recorded, and the audit has not begun: try "
                      "again, and see that all members run at feature level 7");
