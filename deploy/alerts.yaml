@@ -315,6 +315,13 @@ groups:
           summary: A node may not start again.
           description: "{{ $labels.member }} of {{ $labels.cluster }} lacks a valid file or master key that its next start needs."
           runbook_url: "docs/operations/alerts.md#strongroomrestartcheckfailed"
+      - alert: StrongroomClockJumped
+        expr: strongroom_clock_jumped * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A node does not trust its wall clock.
+          description: "The clock of {{ $labels.member }} of {{ $labels.cluster }} jumped by over an hour, or the node was down that long."
+          runbook_url: "docs/operations/alerts.md#strongroomclockjumped"
       - alert: StrongroomReloadRefused
         expr: strongroom_reload_refused * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         labels: {severity: warning}

@@ -93,6 +93,10 @@ cluster:
   zones_min: 1
   # How often the leader has all members compare their state, 1000 to 86400000.
   replica_check_ms: 60000
+  # After a clock jump or a downtime of over an hour, pruning and key rotation lag behind the wall
+  # clock. To confirm that it is right, set this to the current time in milliseconds since 1970 and
+  # reload. It has an effect only while the clock is within an hour of it. 0: none.
+  clock_confirmed_ms: 0
   # The highest feature level that this node acts at, 1 to 6. Lower it only to stay compatible while
   # a cluster is being upgraded: at level 1 members cannot be changed, and below 3 nothing is shipped
   # off-site. Left out: all it knows. docs/operations/upgrade-notes.md lists the levels.

@@ -247,6 +247,7 @@ static int bring_up(struct sr_node *node, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
+    node->clock_guard = sr_clock_guard_start(&node->dir, node->config);
     /* Everything that gets answers from consensus must be registered before it starts. */
     uint64_t loop_origins[LOOPS_MAX] = {0};
     for (unsigned i = 0; i < node->loop_count; i++) {
@@ -354,6 +355,7 @@ void sr_node_stop(struct sr_node *node)
     if (node->consensus != NULL) {
         sr_consensus_stop(node->consensus);
     }
+    sr_clock_guard_stop(node->clock_guard);
     sr_scrubber_stop(node->scrubber);
     sr_restart_check_stop(node->restart_check);
     sr_join_server_free(node->join_server);

@@ -15,6 +15,7 @@
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
+#include "node/datadir/clock_guard.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/scrubber.h"
 #include "node/keys/rotation.h"
@@ -40,6 +41,7 @@ struct sr_node {
     struct sr_controller_loop *controller;
     struct sr_snapshots *snapshots;
     struct sr_backups *backups;
+    struct sr_clock_guard *clock_guard;
     struct sr_scrubber *scrubber;
     struct sr_restart_check *restart_check;
     atomic_bool is_restart_check_failing;

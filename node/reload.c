@@ -109,6 +109,7 @@ static void configure(struct sr_node *node, struct generation *generation)
     sr_node_configure_services(node, &generation->services);
     sr_controller_loop_configure(node->controller, config);
     sr_snapshots_configure(node->snapshots, config);
+    sr_clock_guard_configure(node->clock_guard, config);
     sr_scrubber_configure(node->scrubber, config);
     sr_rotation_configure(node->rotation, config);
 }

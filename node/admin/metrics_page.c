@@ -10,6 +10,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/checked_clock.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/admin/exposition.h"
 #include "node/admin/members_page.h"
@@ -55,6 +57,10 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
                          "1 while a file or key that the next start needs is unavailable.",
                          SR_FAMILY_GAUGE,
                          node->is_restart_check_failing != NULL && *node->is_restart_check_failing);
+    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
+    sr_exposition_single(page, "clock_jumped",
+                         "1 while the wall clock is over an hour from what elapsed time allows.",
+                         SR_FAMILY_GAUGE, now.earliest_ms != now.latest_ms);
     sr_exposition_single(page, "log_lines_dropped_total",
                          "Lines of this node's own log that nobody read in time.",
                          SR_FAMILY_COUNTER, (long long)sr_log_dropped());

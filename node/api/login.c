@@ -24,6 +24,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
@@ -209,6 +210,8 @@ static void begin_session(struct sr_service *service, struct sr_call *call, char
     hash_token(service, number, hash);
     login.user = user;
     login.since = since;
+    uint64_t wall_ms = sr_clock_wall_ms();
+    login.clock_lead_ms = wall_ms - sr_checked_clock(wall_ms).earliest_ms;
     login.token_sha256 = (ProtobufCBinaryData){sizeof(hash), hash};
     change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN;
     change.login = &login;

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/checked_clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 #include "node/backup/place.h"
@@ -291,10 +292,11 @@ void sr_backup_job_prune(struct sr_backup_job *job)
     if (sr_store_backups(context->store, &record, &err) != SR_OK) {
         return;
     }
+    struct sr_time_range now = sr_checked_clock(context->env.wall_ms(context->env.arg));
     struct prune prune = {.job = job,
                           .record = record,
                           .place = sr_backup_place(record, job->config->name, context->cluster_id),
-                          .now_ms = context->env.wall_ms(context->env.arg)};
+                          .now_ms = now.earliest_ms};
     prune.list = sr_zalloc((record->n_entry + 1) * sizeof(*prune.list));
     prune_all(&prune);
     sr_free(prune.list);

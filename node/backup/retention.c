@@ -166,14 +166,20 @@ static void keep_base(const struct sr_config_offsite *config, struct sr_retained
     }
 }
 
-/* Keep locked backups in the catalogue, the newest first, while there is room. */
-static void keep_locked(const struct sr_config_offsite *config, struct sr_retained *list,
-                        size_t count, uint64_t now_ms)
+static size_t count_kept(const struct sr_retained *list, size_t count)
 {
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         kept += list[i].keep ? 1 : 0;
     }
+    return kept;
+}
+
+/* Keep locked backups in the catalogue, the newest first, while there is room. */
+static void keep_locked(const struct sr_config_offsite *config, struct sr_retained *list,
+                        size_t count, uint64_t now_ms)
+{
+    size_t kept = count_kept(list, count);
     for (size_t i = count; i > 0 && kept < sr_config_offsite_room(config->targets_count); i--) {
         struct sr_retained *one = &list[i - 1];
         if (!one->keep && one->missing_ms == 0 && one->locked_until_ms > now_ms) {
@@ -181,6 +187,35 @@ static void keep_locked(const struct sr_config_offsite *config, struct sr_retain
             kept++;
         }
     }
+}
+
+static void keep_calendar(const struct sr_config_offsite *config, struct sr_retained *list,
+                          size_t count)
+{
+    keep_periods(list, count, DAY, config->retention.daily);
+    keep_periods(list, count, MONTH, config->retention.monthly);
+    keep_periods(list, count, YEAR, config->retention.yearly);
+}
+
+/* Backups dated after today must not displace older ones, since their dates may be wrong. So also
+ * keep what the calendar rules keep without them, the oldest first, while there is room. */
+static void keep_displaced(const struct sr_config_offsite *config, struct sr_retained *list,
+                           size_t count, uint64_t now_ms)
+{
+    struct sr_retained *past = sr_calloc(count + 1, sizeof(*past));
+    size_t past_count = 0;
+    for (; past_count < count && list[past_count].time_ms / DAY_MS <= now_ms / DAY_MS;
+         past_count++) {
+        past[past_count] = list[past_count];
+    }
+    keep_calendar(config, past, past_count);
+    size_t kept = count_kept(list, count);
+    for (size_t i = 0; i < past_count && kept < sr_config_offsite_room(config->targets_count);
+         i++) {
+        kept += past[i].keep && !list[i].keep ? 1 : 0;
+        list[i].keep = past[i].keep;
+    }
+    sr_free(past);
 }
 
 size_t sr_retention_decide(const struct sr_config_offsite *config, struct sr_retained *list,
@@ -192,10 +227,9 @@ size_t sr_retention_decide(const struct sr_config_offsite *config, struct sr_ret
         list[i].keep = false;
     }
     keep_last(list, count, config->retention.last);
-    keep_periods(list, count, DAY, config->retention.daily);
-    keep_periods(list, count, MONTH, config->retention.monthly);
-    keep_periods(list, count, YEAR, config->retention.yearly);
+    keep_calendar(config, list, count);
     keep_base(config, list, count, now_ms);
+    keep_displaced(config, list, count, now_ms);
     keep_locked(config, list, count, now_ms);
     for (size_t i = 0; i < count; i++) {
         if (list[i].missing_ms != 0) {

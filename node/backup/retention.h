@@ -17,7 +17,7 @@
  *
  * Backups are dated by the clocks of their members, which may differ. But their sequence numbers
  * show the real order. Most dates agree with it, and those that do not are limited by their
- * neighbours.
+ * neighbours. Backups dated after today do not displace older ones in rule 2.
  *
  * Pure functions of their arguments. Times are milliseconds since 1970.
  */

@@ -4,6 +4,7 @@
  */
 #include "node/cluster/audit_policy.h"
 
+#include "base/checked_clock.h"
 #include "base/clock.h"
 #include "storage/state/backups.h"
 #include "storage/state/cluster.h"
@@ -69,8 +70,11 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
                (record->expired == 0 || record->expired_by != self || is_alone(store))) {
         uint64_t until = backed_up_until(config->offsite, store);
         until = record->expired > 0 && record->expired < until ? record->expired : until;
-        (void)sr_audit_mark_expired(store, sr_clock_wall_ms(), record->policy->retention_ms, until,
-                                    &mark, &err); /* a damaged store says so itself */
+        /* Entries expire by the earliest possible time, and are misdated only beyond the latest. */
+        struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
+        uint64_t retention_ms = record->policy->retention_ms + (now.latest_ms - now.earliest_ms);
+        (void)sr_audit_mark_expired(store, now.latest_ms, retention_ms, until, &mark,
+                                    &err); /* a damaged store says so itself */
     }
     if (mark.size > 0) {
         prune.mark = (ProtobufCBinaryData){mark.size, mark.data};

@@ -68,6 +68,7 @@ struct sr_config {
         unsigned zones_min;        /* how many zones the cluster must be able to lose; default 1 */
         unsigned replica_check_ms; /* default 60000 */
         unsigned bootstrap_delay_ms; /* default 5000 */
+        uint64_t clock_confirmed_ms; /* since 1970 (base/checked_clock.h); default 0 */
         unsigned feature_level;      /* default SR_FEATURE_LEVEL */
         /* A hash of name and the members' names; with joined, the cluster ID. Otherwise only the
          * data directory knows the cluster ID (node/datadir/datadir.h). */

@@ -20,6 +20,7 @@ static const char *const live[] = {
     "cluster.preferred_zones",
     "cluster.zones_min",
     "cluster.replica_check_ms",
+    "cluster.clock_confirmed_ms",
     "client.tls.",
     "client.connections_max",
     "client.request_timeout_ms",

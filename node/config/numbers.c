@@ -46,6 +46,7 @@ static const struct number numbers[] = {
     NUMBER(cluster.zones_min, 1, 4, 1),
     NUMBER(cluster.bootstrap_delay_ms, 0, 600000, 5000),
     NUMBER(cluster.replica_check_ms, 1000, 86400000, 60000),
+    NUMBER(cluster.clock_confirmed_ms, 0, 365000 * DAY, 0),
     NUMBER(cluster.feature_level, 1, SR_FEATURE_LEVEL, SR_FEATURE_LEVEL),
     NUMBER(client.loops, 0, 8, 0),
     NUMBER(client.connections_max, 1, SR_CONNECTIONS_MAX, SR_CONNECTIONS_MAX),

@@ -96,6 +96,7 @@ static const cyaml_schema_field_t cluster_fields[] = {
     CYAML_FIELD_UINT("zones_min", IF_GIVEN, CLUSTER, zones_min),
     CYAML_FIELD_UINT("bootstrap_delay_ms", IF_GIVEN, CLUSTER, bootstrap_delay_ms),
     CYAML_FIELD_UINT("replica_check_ms", IF_GIVEN, CLUSTER, replica_check_ms),
+    CYAML_FIELD_UINT("clock_confirmed_ms", IF_GIVEN, CLUSTER, clock_confirmed_ms),
     CYAML_FIELD_UINT("feature_level", IF_GIVEN, CLUSTER, feature_level),
     CYAML_FIELD_END};
 

@@ -1,6 +1,6 @@
 # A data directory, and the ways to one.
 strongroom_library(sr_datadir
-    SOURCES alive.c bootstrap_file.c format.c
+    SOURCES alive.c bootstrap_file.c clock_guard.c format.c
         create.c datadir.c lock.c seal_mark.c unrecorded.c from_survivor.c install.c joined.c place.c scrub_file.c
         scrubber.c survivor.c suspect.c verify.c
     LINK sr_consensus_core sr_archive sr_config)

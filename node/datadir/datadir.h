@@ -11,6 +11,7 @@
  *   DIR/incoming/ a snapshot that will replace the state (node/datadir/install.h)
  *   DIR/reseal/   a copy of the state under a new data key (node/keys/reseal.h)
  *   DIR/key-uses  how much the active data key has sealed (clear text)
+ *   DIR/clock     the reference for the wall clock (node/datadir/clock_guard.h)
  *   DIR/diverged  only after the leader had contradicted what was committed here: why
  *   DIR/sealed    only while the node is sealed (node/datadir/seal_mark.h)
  *   DIR/drill/    the work directory of restore tests (node/backup/restore_tests.h)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/checked_clock.h"
 #include "node/keys/internal.h"
 #include "storage/state/backups.h"
 
@@ -22,11 +23,11 @@ static uint64_t spread(const struct sr_rotation *rotation, uint64_t limit)
 
 static uint64_t due_at(uint64_t created_ms, uint64_t age_ms)
 {
-    uint64_t now_ms = sr_clock_wall_ms();
+    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
     if (created_ms == 0 || age_ms == 0) {
         return 0;
     }
-    return created_ms > now_ms + FUTURE_MS_MAX ? now_ms - 1 : created_ms + age_ms;
+    return created_ms > now.latest_ms + FUTURE_MS_MAX ? now.earliest_ms - 1 : created_ms + age_ms;
 }
 
 static struct sr_key_info *add_key(struct sr_key_list *list, enum sr_key_kind kind,
@@ -104,8 +105,9 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
     bool is_due = false;
     list->count = 0;
     (kind == SR_ARCHIVE_KEY ? list_archive : list_keyring)(rotation, list);
+    uint64_t now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
     for (const struct sr_key_info *key = list->keys; key < list->keys + list->count; key++) {
-        is_due |= key->kind == kind && ((key->due_ms != 0 && key->due_ms <= sr_clock_wall_ms()) ||
+        is_due |= key->kind == kind && ((key->due_ms != 0 && key->due_ms <= now_ms) ||
                                         (uses_max != 0 && key->uses >= uses_max));
     }
     sr_free(list);

@@ -3,7 +3,7 @@
  * Changes of sessions and of the counts of wrong passwords. Dates come with the commands, from the
  * clocks of the nodes that took them. A clock may be wrong, and then it must not end everybody's
  * session. So a node that is asked decides by its own clock whether a session is over. Here a
- * session goes only a day after that, or when there are too many.
+ * session goes only a day after that, not counting a jump of the clock, or when there are too many.
  */
 #include <string.h>
 
@@ -109,8 +109,9 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsReco
         return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
     }
     if (users->rules != NULL) {
+        uint64_t earliest_ms = time_since(login->clock_lead_ms, date_ms);
         (void)end_sessions(record, is_long_over,
-                           &(struct moment){.rules = users->rules, .date_ms = date_ms});
+                           &(struct moment){.rules = users->rules, .date_ms = earliest_ms});
     }
     make_room(record, login->user);
     Strongroom__SessionRecord *session = sr_arena_alloc(arena, sizeof(*session));

@@ -57,6 +57,7 @@ CASES = {
     "DrillSlow": (2, "offsite_drill_duration_seconds", "3601", "600", {}),
     "BootstrapPending": (6, "bootstrap_pending", "1", "1 0", {}),
     "RestartCheckFailed": (11, "restart_check_failed", "1", "1 0", {}),
+    "ClockJumped": (1, "clock_jumped", "1", "0", {}),
     "LogUnread": (3, "log_lines_dropped_total", "0 1", "1", {}),
     "LogContradicted": (3, "log_contradictions_total", "0 1", "1", {}),
     "RollbackDetected": (3, "set_backs_total", "0 1", "1", {"process_start_time_seconds": "-9000"}),

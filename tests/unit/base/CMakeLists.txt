@@ -5,6 +5,7 @@ strongroom_test(base_mailbox test_mailbox.c sr_base)
 strongroom_test(base_metrics test_metrics.c sr_base)
 strongroom_test(base_log test_log.c sr_base)
 strongroom_test(base_clock test_clock.c sr_base)
+strongroom_test(base_checked_clock test_checked_clock.c sr_base)
 strongroom_test(base_secret test_secret.c sr_base)
 strongroom_test(copy test_tree.c sr_datadir)
 target_link_options(test_copy PRIVATE -Wl,--wrap=readdir,--wrap=readdir64) # told to fail

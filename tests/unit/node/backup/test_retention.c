@@ -243,6 +243,24 @@ static void test_a_date_that_cannot_be_is_passed_over(void **state)
     }
 }
 
+static void test_backups_dated_after_today_displace_none(void **state)
+{
+    struct sr_config_offsite config = policy(1, 4, 3, 2);
+    struct sr_retained right[800];
+    struct sr_retained list[802];
+    (void)state;
+    fill(right, 800, DAY);
+    memcpy(list, right, sizeof(right));
+    list[800] = (struct sr_retained){.sequence = 801, .begun_ms = NOW + 2557 * DAY};
+    list[801] = (struct sr_retained){.sequence = 802, .begun_ms = NOW + 2558 * DAY};
+    (void)sr_retention_decide(&config, right, 800, NOW);
+    (void)sr_retention_decide(&config, list, 802, NOW);
+    for (size_t i = 0; i < 800; i++) {
+        assert_int_equal(list[i].keep, right[i].keep);
+    }
+    assert_true(list[800].keep && list[801].keep); /* their dates may be right */
+}
+
 /* Each day of four hundred, and each half of it: what changes are kept has a snapshot below. */
 static void test_changes_have_something_to_be_put_on(void **state)
 {
@@ -292,6 +310,7 @@ int main(void)
         cmocka_unit_test(test_what_could_not_be_restored_takes_the_place_of_none),
         cmocka_unit_test(test_clocks_that_differ_cost_no_days),
         cmocka_unit_test(test_a_date_that_cannot_be_is_passed_over),
+        cmocka_unit_test(test_backups_dated_after_today_displace_none),
         cmocka_unit_test(test_changes_have_something_to_be_put_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
