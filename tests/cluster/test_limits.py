@@ -127,7 +127,8 @@ ELSEWHERE = {
     "TXN_WORK_MAX": "tests/unit/node/api/test_work.c, tests/attack/test_heavy_transactions.py",
     "REMEMBERED_REQUESTS_MAX": "tests/unit/storage/mvcc/test_request_ids.c",
     "TIMED_REQUESTS_MAX": "likewise",
-    "ACTOR_BYTES_MAX": "below: a certificate has to be made for it",
+    "ACTOR_BYTES_MAX": "tests/cluster/test_spiffe.py",
+    "SPIFFE_PREFIX": "not a limit",
 }
 
 
@@ -140,8 +141,8 @@ def test_no_limit_of_requests_is_forgotten():
     assert set(LIMITS) == set(CASES) | set(ELSEWHERE)
 
 
-def test_the_longest_name_of_a_caller(shared):
-    name = "a" * LIMITS["ACTOR_BYTES_MAX"]
+def test_the_longest_common_name_of_a_caller(shared):
+    name = "a" * 64  # X.520
     shared.pki.client(name)
     caller = Caller(shared, client=name)
     assert caller.accepts(put(b"limits/actor", b"v"))
