@@ -58,7 +58,7 @@ struct leases {
 void leases_close(struct leases *leases);
 uint64_t leases_next(const struct world *world);
 void leases_step(struct world *world);
-/* Whether all leases have ended. */
+/* Whether all leases have expired or been revoked. */
 bool leases_rest(const struct world *world);
 /* Whether lease @id exists after the newest entry that any member has applied. */
 bool leases_exists(const struct world *world, int64_t id);
