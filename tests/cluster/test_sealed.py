@@ -38,12 +38,8 @@ def test_names_and_values_are_not_on_disk(cluster):
     cluster.etcdctl("txn", stdin=f'value("{NAME}-1") = "{VALUE}"\n\n\nput {NAME}-t {VALUE}-t\n\n')
     cluster.etcdctl("del", f"{NAME}-1")
 
-    def state_bytes(node):
-        return node.status().dbSize
-
-    before = [state_bytes(node) for node in cluster.nodes]
-    wait_for(lambda: all(state_bytes(node) > size for node, size in zip(cluster.nodes, before))
-             or all(size > 200_000 for size in before), "the state to reach the disk")
+    wait_for(lambda: all(node.status().dbSize > 200_000 for node in cluster.nodes),
+             "the state to reach the disk")
     for node in cluster.nodes:
         assert node.stop() == 0, node.log()
     for node in cluster.nodes:
