@@ -25,8 +25,8 @@ struct sr_bootstrap_port {
 static void respond(void *arg, const char *address, const Strongroom__Hello *request,
                     Strongroom__Hello *response)
 {
-    static char rejection[] = "its data directory is empty and is not part of a cluster; if it had "
-                              "data, bring that back or run strongroom rebuild";
+    static char rejection[] = "its data directory is empty; unless it is completing the bootstrap, "
+                              "its log says what to do";
     struct sr_bootstrap_port *port = arg;
     uint64_t none = 0;
     if (request->cluster_id != 0 &&
