@@ -147,6 +147,7 @@ def wait_sender(cluster, follower):
     """Until a part of an image has come to the follower; who sends it."""
     follower.start()
     wait_for(lambda: 'part=image' in follower.log(), "an image to begin")
+    wait_for(lambda: 'msg="up"' in follower.log().rpartition('msg="storage open"')[2], "its admin port")
     wait_for(lambda: metric(follower, "image_received_bytes_total") > 4 << 20,
              "a part of the image")
     senders = [node for node in cluster.nodes
