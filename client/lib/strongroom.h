@@ -273,7 +273,7 @@ enum strongroom_code strongroom_cache_open(struct strongroom *client,
 /* Read one key from the copy, which lags as a watch does. While the watch has no node, this waits,
  * unless STALE. To read your own write, pass its revision in the options, if it changed a key below
  * the prefix. Result: one of records, revision. NOT_FOUND. LIMIT, DENIED, UNAUTHENTICATED,
- * REPLACED: the cache has ended for good. */
+ * REPLACED: the cache is closed permanently. */
 enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
                                           struct strongroom_bytes key,
                                           const struct strongroom_options *options,

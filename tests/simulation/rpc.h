@@ -30,7 +30,7 @@ struct rpc_request {
     uint64_t token;      /* as users_token has it; 0: none */
     size_t window;       /* responses that may be in transit; 0: any number */
     uint64_t read_ns;    /* the client reads each response up to this much later */
-    /* The response of a unary call, which has ended, or one response of a stream. It is freed when
+    /* The response of a completed unary call, or one response of a stream. It is freed when
      * the callback returns. */
     void (*on_response)(struct world *world, void *arg, const void *response);
     /* The call has failed. Beside the member's errors: STOPPED if the member is down, DEADLINE, and

@@ -43,7 +43,7 @@ void rpc_respond_error(struct rpc *rpc, const char *text)
 static struct rpc *rpc_of(struct sr_call *call)
 {
     struct rpc *rpc = sr_container(call, struct rpc, call);
-    sr_check(rpc->loop != NULL); /* a call that has ended must not be used */
+    sr_check(rpc->loop != NULL); /* a completed call must not be used */
     return rpc;
 }
 
