@@ -165,6 +165,7 @@ struct sr_service *sr_service_new(const struct sr_service_context *context, uint
     service->context = context;
     service->origin = origin;
     service->mailbox = mailbox;
+    service_members_view_tick(service);
     sr_arena_init(&service->arena, (size_t)SR_UNPACK_BYTES_MAX);
     service->token_secret = sr_secret_alloc(SR_TOKEN_SECRET_BYTES);
     sr_random_bytes(service->token_secret, SR_TOKEN_SECRET_BYTES);

@@ -99,14 +99,11 @@ bool service_zone_members(const struct sr_service *service, const Strongroom__Cl
     return true;
 }
 
-/* Without any news this node keeps the role that it had: it may be the only one that is left. */
+/* A joining member has no role at first, then is a learner, and then a voter. It counts as a
+ * learner from the start, so that it does not stop serving after it has begun. */
 void service_members_view_tick(struct sr_service *service)
 {
-    struct sr_member_progress progress[SR_MEMBERS_MAX];
-    size_t count = 0;
-    if (service_progress(service, progress, &count)) {
-        const struct sr_member_progress *self =
-            service_progress_find(progress, count, service->context->member_id);
-        service->is_learner = self != NULL && self->role == SR_ROLE_LEARNER;
-    }
+    struct sr_consensus_info info;
+    sr_consensus_info(service->context->consensus, &info);
+    service->is_learner = info.role != SR_ROLE_VOTER;
 }

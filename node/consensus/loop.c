@@ -229,7 +229,7 @@ static void run_loop(void *arg)
 void sr_consensus_loop_run(struct sr_consensus *consensus)
 {
     unsigned tick_ms = consensus->options.tick_ms;
-    atomic_store(&consensus->info_at_ms, sr_clock_monotonic_ns() / 1000000u);
+    publish_info(consensus); /* the services start from this node's role */
     sr_check(uv_timer_start(&consensus->tick, on_tick, tick_ms, tick_ms) == 0);
     sr_check(uv_prepare_start(&consensus->turn, on_turn) == 0);
     sr_check(uv_thread_create(&consensus->thread, run_loop, consensus) == 0);

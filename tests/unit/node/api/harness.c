@@ -208,10 +208,13 @@ static int open_world(void **state, uint64_t disk_reserve_bytes)
     snprintf(world->dir, sizeof(world->dir), "%.40s/service.XXXXXX", tmp == NULL ? "/tmp" : tmp);
     assert_non_null(mkdtemp(world->dir));
     open_store(world, disk_reserve_bytes);
-    consensus = (struct test_consensus){
-        .feature_level = SR_FEATURE_LEVEL,
-        .info = {
-            .term = TERM, .leader = 5, .last_index = 9, .commit_index = 9, .applied_index = 9}};
+    consensus = (struct test_consensus){.feature_level = SR_FEATURE_LEVEL,
+                                        .info = {.term = TERM,
+                                                 .leader = 5,
+                                                 .role = SR_ROLE_VOTER,
+                                                 .last_index = 9,
+                                                 .commit_index = 9,
+                                                 .applied_index = 9}};
     sr_mailbox_init(&world->mailbox, 16, on_wake, world);
     world->origin = sr_origins_add(&world->origins, &world->mailbox);
     world->context = (struct sr_service_context){.cluster_id = CLUSTER_ID,

@@ -626,7 +626,10 @@ static void a_learner_serves_little(void **state)
     struct world *world = *state;
     found_cluster(world);
     assert_false(status_is_learner(world));
-    set_progress(MEMBER_ID, SR_ROLE_LEARNER, true);
+    consensus.info.role = SR_ROLE_NONE; /* it has joined, but is not in the configuration yet */
+    tick(world);
+    expect_error(call_put(world, "k", "v"), SR_API_NOT_FOR_LEARNER);
+    consensus.info.role = SR_ROLE_LEARNER;
     tick(world);
     assert_true(status_is_learner(world));
     expect_error(call_put(world, "k", "v"), SR_API_NOT_FOR_LEARNER);
@@ -638,7 +641,7 @@ static void a_learner_serves_little(void **state)
     struct test_call *read = call_range(world, "k", "", true);
     turns(world);
     release(expect_reply(read, &etcdserverpb__range_response__descriptor));
-    set_progress(MEMBER_ID, SR_ROLE_VOTER, true);
+    consensus.info.role = SR_ROLE_VOTER;
     tick(world);
     put(world, "k", "v");
 }
