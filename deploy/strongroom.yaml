@@ -40,6 +40,9 @@ keys:
   archive_uses: 100000000
   # How fast the state is copied under a new data key.
   reseal_bytes_per_second: 8388608
+  # Key names are encrypted by Strongroom's own AES code, which uses the processor's AES instructions.
+  # true: use OpenSSL for them too, as for everything else. The data is the same; reads are slower.
+  openssl_only: false
 
 # The cluster: the same on all nodes, in any order. Cluster and member ids are derived from these
 # names, so that no node can be started against another cluster's data by mistake. Names and zones

@@ -21,6 +21,7 @@
 #include "base/check.h"
 #include "node/config/schema.h"
 #include "node/config/validate.h"
+#include "storage/keys/name_cipher.h"
 
 /* ---- Ids ---- */
 
@@ -101,6 +102,9 @@ int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err)
         status = load_source(&source, ret, err);
     }
     sr_config_source_close(&source);
+    if (status == SR_OK && (*ret)->keys.openssl_only) {
+        sr_keycodec_use_only_openssl(); /* here, so that it also applies to every offline command */
+    }
     return status;
 }
 

@@ -47,6 +47,7 @@ struct sr_config {
         uint64_t archive_age_ms;
         uint64_t archive_uses;
         uint64_t reseal_bytes_per_second;
+        bool openssl_only; /* sr_config_load applies it to the whole process */
     } keys;
     struct {
         char *name;

@@ -13,6 +13,7 @@ static const char harmless[] =
     "@(*_ms|*_bytes|*_entries|*_revisions|*_max|*_min|*_days|*_per_second|*_file|*level|name|zone|"
     "data_dir|peer_address|client_urls|peers|preferred_zones|listen|certificate|ca|loops|format|"
     "open_probes|*_uses|kek_credential|"
+    "openssl_only|"
     "log_buffered|password_length|password_classes|times|drill|last|daily|monthly|yearly|region|"
     "regions_allowed|virtual_host|storage_class|acl|sse|lock|parts_parallel|attempts)";
 

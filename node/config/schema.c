@@ -81,6 +81,7 @@ static const cyaml_schema_field_t keys_fields[] = {
     CYAML_FIELD_UINT("archive_age_ms", IF_GIVEN, KEYS, archive_age_ms),
     CYAML_FIELD_UINT("archive_uses", IF_GIVEN, KEYS, archive_uses),
     CYAML_FIELD_UINT("reseal_bytes_per_second", IF_GIVEN, KEYS, reseal_bytes_per_second),
+    FIELD_BOOL(KEYS, openssl_only),
     CYAML_FIELD_END};
 
 static const cyaml_schema_field_t cluster_fields[] = {

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "storage/keys/provider.h"
+#include "storage/keys/evp.h"
 
 #define FRAME_BYTES 10
 

@@ -5,6 +5,7 @@
  */
 #include "storage/keys/name_cipher.h"
 
+#include <stdatomic.h>
 #include <string.h>
 
 #include "base/buf.h"
@@ -30,6 +31,13 @@ struct sr_keycodec *sr_keycodec_from(const uint8_t key[SR_KEY_BYTES],
     return codec;
 }
 
+static atomic_bool is_openssl_only;
+
+void sr_keycodec_use_only_openssl(void)
+{
+    atomic_store(&is_openssl_only, true);
+}
+
 int sr_keycodec_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_keycodec **ret,
                     struct sr_err *err)
 {
@@ -43,7 +51,8 @@ int sr_keycodec_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr
                                    iv, err);
     }
     if (status == SR_OK) {
-        *ret = sr_keycodec_from(key, iv, sr_keycodec_native_possible());
+        *ret = sr_keycodec_from(key, iv,
+                                !atomic_load(&is_openssl_only) && sr_keycodec_native_possible());
     }
     sr_secret_wipe(key, sizeof(key));
     sr_secret_wipe(iv, sizeof(iv));

@@ -31,6 +31,11 @@ _Static_assert(SR_KEY_BYTES_MAX % 15 == 0, "a full last block carries 15 bytes")
 
 struct sr_keycodec;
 
+/* By default the codec runs AES with the processor's instructions through our own code
+ * (name_cipher_native.c), because an index search decrypts single blocks many times. After this
+ * call, codecs that the process creates use OpenSSL. The ciphertext is the same. Any thread. */
+void sr_keycodec_use_only_openssl(void);
+
 /* Derive the key and IV from DEK @dek_id of @keyring. The codec never changes, so any thread may
  * use it. */
 int sr_keycodec_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_keycodec **ret,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * AES-256-GCM by OpenSSL. For small records, setting up a key costs far more than
- * encrypting. So a sealer keeps one context for each direction, and a message only sets its nonce.
+ * encrypting. So a sealer keeps its context, and a message only sets its nonce.
  * The nonce is `domain u32 || counter u64`, 96 bits, big-endian.
  */
 #include "storage/keys/seal.h"
@@ -13,23 +13,21 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/secret.h"
-#include "storage/keys/provider.h"
+#include "storage/keys/evp.h"
 
 _Static_assert(SR_KEY_BYTES == SR_GCM_KEY_BYTES && SR_SEAL_TAG_BYTES == SR_GCM_TAG_BYTES, "sizes");
 
 struct sr_sealer {
-    struct sr_gcm *seal;
-    struct sr_gcm *open;
+    struct sr_gcm *gcm;
+    uint32_t random; /* the upper half of the counter values */
     uint64_t counter;
 };
 
 struct sr_sealer *sr_sealer_new(const uint8_t key[SR_KEY_BYTES])
 {
     struct sr_sealer *sealer = sr_zalloc(sizeof(*sealer));
-    sealer->seal = sr_gcm_new();
-    sealer->open = sr_gcm_new();
-    sr_gcm_set_key(sealer->seal, key);
-    sr_gcm_set_key(sealer->open, key);
+    sealer->gcm = sr_gcm_new();
+    sr_gcm_set_key(sealer->gcm, key);
     return sealer;
 }
 
@@ -38,8 +36,7 @@ void sr_sealer_free(struct sr_sealer *sealer)
     if (sealer == NULL) {
         return;
     }
-    sr_gcm_free(sealer->seal);
-    sr_gcm_free(sealer->open);
+    sr_gcm_free(sealer->gcm);
     sr_secret_wipe(sealer, sizeof(*sealer));
     sr_free(sealer);
 }
@@ -47,7 +44,12 @@ void sr_sealer_free(struct sr_sealer *sealer)
 uint64_t sr_sealer_next(struct sr_sealer *sealer)
 {
     sr_check(sealer->counter < SR_SEAL_COUNTER_MAX);
-    return sealer->counter++;
+    return (uint64_t)sealer->random << 32 | sealer->counter++;
+}
+
+void sr_sealer_randomize(struct sr_sealer *sealer)
+{
+    sr_random_bytes(&sealer->random, sizeof(sealer->random));
 }
 
 int sr_sealer_spent(const struct sr_sealer *sealer)
@@ -68,7 +70,7 @@ int sr_seal(struct sr_sealer *sealer, uint32_t domain, uint64_t counter, const v
     uint8_t nonce[SR_GCM_NONCE_BYTES];
 
     make_nonce(nonce, domain, counter);
-    return sr_gcm_seal(sealer->seal, nonce, (struct sr_bytes){aad, aad_size},
+    return sr_gcm_seal(sealer->gcm, nonce, (struct sr_bytes){aad, aad_size},
                        (struct sr_bytes){plain, size}, out)
                ? SR_OK
                : sr_err_set(err, SR_CRYPTO, "AES-256-GCM refused to seal %zu bytes", size);
@@ -81,7 +83,7 @@ int sr_unseal(struct sr_sealer *sealer, uint32_t domain, uint64_t counter, const
     uint8_t nonce[SR_GCM_NONCE_BYTES];
 
     make_nonce(nonce, domain, counter);
-    return sr_gcm_open(sealer->open, nonce, (struct sr_bytes){aad, aad_size},
+    return sr_gcm_open(sealer->gcm, nonce, (struct sr_bytes){aad, aad_size},
                        (struct sr_bytes){sealed, size + SR_SEAL_TAG_BYTES}, out)
                ? SR_OK
                : sr_err_set(err, SR_CORRUPT, "authentication failed");

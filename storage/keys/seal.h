@@ -7,6 +7,9 @@
  * the first data sealed under it, or together with that data. A new epoch begins when a process
  * starts, when a snapshot is installed, and after 2^32 uses. Nonces made from a revision or a log
  * index would not be safe: after a restore they would repeat.
+ *
+ * A virtual machine that is resumed twice from one memory snapshot has the same key and counter in
+ * both copies. So the owner of a long-lived sealer calls sr_sealer_randomize before each write.
  */
 #ifndef SR_STORAGE_KEYS_SEAL_H
 #define SR_STORAGE_KEYS_SEAL_H
@@ -29,6 +32,9 @@ void sr_sealer_free(struct sr_sealer *sealer); /* wipes; NULL is fine */
 /* Take the epoch's next counter value. Aborts at SR_SEAL_COUNTER_MAX; the owner must open a new
  * epoch long before (sr_sealer_spent). */
 uint64_t sr_sealer_next(struct sr_sealer *sealer);
+/* Put 32 new random bits in the upper half of the values that sr_sealer_next returns from now on.
+ * The lower half keeps counting, so one sealer still never repeats a value. */
+void sr_sealer_randomize(struct sr_sealer *sealer);
 /* Whether it is time to open a new epoch. */
 int sr_sealer_spent(const struct sr_sealer *sealer);
 

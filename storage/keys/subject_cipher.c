@@ -46,7 +46,6 @@ struct sr_subject_cipher *sr_subject_cipher_new(struct sr_subjects *table)
     cipher->as_of = UINT32_MAX;
     cipher->digest = sr_digest_new();
     cipher->gcm = sr_gcm_new();
-    sr_random_bytes(cipher->nonce, sizeof(cipher->nonce));
     sr_list_init(&cipher->all);
     pthread_rwlock_wrlock(&table->lock);
     sr_list_append(&table->ciphers, &cipher->all);
@@ -122,7 +121,8 @@ bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, siz
         sr_subject_named(cipher, (struct sr_bytes){name.data, subject_size});
     uint8_t *end = out + value.size;
     uint8_t key[SR_KEY_BYTES];
-    sr_put_u64(cipher->nonce + 4, sr_get_u64(cipher->nonce + 4) + 1);
+    uint8_t nonce[SR_GCM_NONCE_BYTES];
+    sr_random_bytes(nonce, sizeof(nonce));
 
     pthread_rwlock_rdlock(&cipher->table->lock);
     subject.epoch = sr_subjects_epoch_of(cipher->table, subject.id);
@@ -130,10 +130,10 @@ bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, siz
     sr_check(state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW);
     sr_gcm_set_key(cipher->gcm, key);
     sr_secret_wipe(key, sizeof(key));
-    sr_check(sr_gcm_seal(cipher->gcm, cipher->nonce, name, value, out));
+    sr_check(sr_gcm_seal(cipher->gcm, nonce, name, value, out));
     pthread_rwlock_unlock(&cipher->table->lock);
 
-    memcpy(end + NONCE_AT, cipher->nonce, sizeof(cipher->nonce));
+    memcpy(end + NONCE_AT, nonce, sizeof(nonce));
     sr_put_u32(end + EPOCH_AT, subject.epoch);
     sr_put_u16(end + SIZE_AT, (uint16_t)subject_size);
     return state == SR_SUBJECT_KNOWN;

@@ -11,7 +11,7 @@
 #include "base/huge.h"
 #include "base/list.h"
 #include "proto/limits.h"
-#include "storage/keys/provider.h"
+#include "storage/keys/evp.h"
 #include "storage/keys/subject_cipher.h"
 
 struct sr_subject_row {
@@ -58,7 +58,6 @@ struct sr_subject_cipher {
     struct sr_gcm *gcm; /* keeps the last key that it was given */
     uint32_t as_of;
     struct sr_subject expected; /* the last one of sr_subject_expect */
-    uint8_t nonce[12];          /* counts from a random start */
 };
 
 static inline struct sr_subject_row *sr_subjects_row(const struct sr_subjects *table,

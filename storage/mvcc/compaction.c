@@ -121,8 +121,11 @@ static int read_group(struct slice *slice, int64_t revision, uint32_t sub, size_
 static int remove_record(struct slice *slice, size_t encrypted_name_size,
                          const struct sr_version *version, struct sr_err *err)
 {
+    struct sr_table_digests *digests = &slice->store->lmdb.digests;
     size_t size = 1;
 
+    digests->sums[SR_DIGEST_LOG] -=
+        sr_table_digest_version(digests, version->mod_revision, version->sub);
     for (size_t piece = 0; piece * SR_RECORD_CHUNK_BYTES < size; piece++) {
         MDB_val data;
         if (sr_record_find_piece(slice->log, version, piece, &data, err) != SR_OK) {

@@ -67,6 +67,9 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
     if (status != SR_OK) {
         return status;
     }
+    struct sr_table_digests *digests = &flush->store->lmdb.digests;
+    digests->sums[SR_DIGEST_LOG] +=
+        sr_table_digest_version(digests, version->mod_revision, version->sub);
     return put_pieces(cursor, version, (struct sr_bytes){flush->scratch.data, flush->scratch.size},
                       err);
 }
@@ -153,8 +156,8 @@ static int fill(struct flush *flush, struct sr_err *err)
         return status;
     }
     sr_state_pack(packed, &flush->state, &flush->compaction, flush->index_buffer.indexed);
-    return sr_meta_put_sealed(&store->lmdb, flush->txn, "state",
-                              (struct sr_bytes){packed, sizeof(packed)}, err);
+    return sr_meta_put_state(&store->lmdb, flush->txn, (struct sr_bytes){packed, sizeof(packed)},
+                             err);
 }
 
 static int commit(struct flush *flush, struct sr_err *err)
@@ -246,6 +249,7 @@ static int name_short_write(struct sr_store *store, int status, struct sr_err *e
 static int flush_once(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
+    struct sr_table_digests committed = store->lmdb.digests;
     int status;
 
     sr_lmdb_enter(&store->lmdb);
@@ -262,6 +266,9 @@ static int flush_once(struct flush *flush, struct sr_err *err)
         mdb_txn_abort(flush->txn);
     }
     sr_sealed_value_end(&store->lmdb, status == SR_OK);
+    if (status != SR_OK) {
+        store->lmdb.digests = committed;
+    }
 out:
     sr_pin_remove_end(store);
     return name_short_write(store, status, err);

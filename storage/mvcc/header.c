@@ -84,7 +84,8 @@ size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
         return SR_HEADER_BYTES;
     }
     uint8_t *end = sr_put_varint(pack_short(out, version), version->sub);
-    return (size_t)(sr_put_varint(end, version->value_size) - out);
+    sr_put_u32(end, version->value_size); /* a varint would reveal more than the padded record */
+    return (size_t)(end + 4 - out);
 }
 
 size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
@@ -110,7 +111,7 @@ int sr_header_unpack_index(struct sr_bytes in, bool is_short, struct sr_version 
     }
     unpack_short(&reader, version);
     version->sub = (uint32_t)sr_read_varint(&reader);
-    version->value_size = (uint32_t)sr_read_varint(&reader);
+    version->value_size = sr_read_u32(&reader);
     return check_end(&reader, version->mod_revision, err);
 }
 

@@ -5,8 +5,8 @@
  *   long   create revision u64, version u64, lease u64, sub u32, value size u32 with the tombstone
  *          in the highest bit; big-endian
  *   short  varints: revision less create revision, twice the version plus the tombstone, lease.
- *          In the index, sub and value size follow. A record knows these: there a byte follows with
- *          the size of the header, which is at the end.
+ *          In the index, sub and value size (u32) follow. A record knows these: there a byte
+ * follows with the size of the header, which is at the end.
  */
 #ifndef SR_STORAGE_MVCC_HEADER_H
 #define SR_STORAGE_MVCC_HEADER_H

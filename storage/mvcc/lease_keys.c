@@ -43,6 +43,7 @@ int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_
         if (code != 0 || !is_of(&row, prefix)) {
             break;
         }
+        sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, row);
         code = mdb_cursor_del(cursor, 0);
     }
     mdb_cursor_close(cursor);
@@ -64,7 +65,8 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_
     }
     MDB_val key = {size, row};
     MDB_val value = {sealed->size, sealed->data};
-    int code = mdb_put(txn, lmdb->attached, &key, &value, 0);
+    int code =
+        sr_table_digest_put(&lmdb->digests, SR_DIGEST_ATTACHED, txn, lmdb->attached, key, value);
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a key of a lease", err);
 }
 
@@ -74,6 +76,9 @@ static int delete_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct 
     uint8_t row[ROW_BYTES_MAX];
     MDB_val key = {pack_row(lmdb, lease, name, row), row};
     int code = mdb_del(txn, lmdb->attached, &key, NULL);
+    if (code == 0) {
+        sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, key);
+    }
     /* It went already if the lease has ended. */
     return code == 0 || code == MDB_NOTFOUND ? SR_OK
                                              : sr_lmdb_failed(code, "forget a key of a lease", err);

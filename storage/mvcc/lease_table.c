@@ -206,6 +206,7 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
     sr_put_u64(number, change->lease.number);
     MDB_val key = {sizeof(number), number};
     if (change->ended) {
+        sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_LEASE, key);
         int code = mdb_del(txn, store->lmdb.lease, &key, NULL);
         return code == 0 ? sr_attached_clear(&store->lmdb, txn, change->lease.id, err)
                          : sr_lmdb_failed(code, "end a lease", err);
@@ -219,7 +220,8 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
         return status;
     }
     MDB_val value = {sealed->size, sealed->data};
-    int code = mdb_put(txn, store->lmdb.lease, &key, &value, 0);
+    int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_LEASE, txn, store->lmdb.lease,
+                                   key, value);
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a lease", err);
 }
 

@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/secret.h"
 #include "storage/mvcc/audit_table.h"
-#include "storage/mvcc/index_check.h"
 #include "storage/mvcc/lmdb_format.h"
 #include "storage/mvcc/pages.h"
 
@@ -267,9 +267,10 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
 }
 
 /* Check the file before LMDB reads it. */
-static int check_pages(const struct sr_store_options *options, char path[PATH_MAX], bool *ret_whole,
-                       struct sr_err *err)
+static int check_pages(const struct sr_store_options *options, bool *ret_whole, struct sr_err *err)
 {
+    char path[PATH_MAX];
+
     if (snprintf(path, PATH_MAX, "%s/data.mdb", options->dir) >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "path is too long");
     }
@@ -281,9 +282,8 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
 {
     struct sr_lmdb lmdb = {.keyring = options->keyring};
     MDB_txn *txn = NULL;
-    char path[PATH_MAX];
     bool empty = false;
-    int status = check_pages(options, path, &lmdb.checked_whole, err);
+    int status = check_pages(options, &lmdb.checked_whole, err);
 
     if (status == SR_OK) {
         status = open_env(options, &lmdb, err);
@@ -299,11 +299,12 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
         status = sr_lmdb_failed(status, "open database", err);
         goto out;
     }
+    if (empty) {
+        sr_random_bytes(lmdb.digests.key, sizeof(lmdb.digests.key));
+    }
     status = open_content(&lmdb, txn, options, empty, err);
     if (status == SR_OK && empty) {
-        status = sr_meta_put_sealed(&lmdb, txn, "state", initial, err);
-    } else if (status == SR_OK && lmdb.checked_whole) {
-        status = sr_verify_index(&lmdb, txn, path, err);
+        status = sr_meta_put_state(&lmdb, txn, initial, err);
     }
     if (status != SR_OK) {
         goto out;

@@ -15,8 +15,7 @@
  *
  * A sealed value is: epoch u32, counter u64, ciphertext, tag. Its key is derived from the DEK and
  * the salt of its epoch. The salt is committed together with the first value sealed under it.
- * In the domains of the short form, the epoch has 3 bytes, with SR_SHORT_BIT in the first, and the
- * counter has 4.
+ * In the domains of the short form, the first byte of the epoch has SR_SHORT_BIT set.
  *
  * LMDB gives its comparators no context, and one process may have several stores. So before a
  * thread calls LMDB, it must say for which environment: sr_lmdb_enter.
@@ -32,12 +31,12 @@
 #include "storage/keys/seal.h"
 #include "storage/mvcc/read_ahead.h"
 #include "storage/mvcc/store.h"
+#include "storage/mvcc/table_digest.h"
 
 #define SR_STORE_FORMAT          1
 
 #define SR_SEALED_PREFIX_BYTES   12
 #define SR_SEALED_OVERHEAD_BYTES (SR_SEALED_PREFIX_BYTES + SR_SEAL_TAG_BYTES)
-#define SR_SHORT_OVERHEAD_BYTES  (7 + SR_SEAL_TAG_BYTES)
 #define SR_SHORT_BIT             0x80u
 
 /* The epoch under which this process seals. Only for the flush thread. */
@@ -47,6 +46,7 @@ struct sr_session {
     uint32_t dek_id;
     uint8_t salt[SR_SALT_BYTES];
     const MDB_txn *stored_in; /* the salt is in this transaction */
+    bool is_randomized;       /* the nonces have new random bits for this transaction */
     bool committed;           /* the salt is in a committed one */
 };
 
@@ -69,6 +69,7 @@ struct sr_lmdb {
     const struct sr_keyring *keyring;
     struct sr_keycodec *codec;
     struct sr_session session;
+    struct sr_table_digests digests; /* flush thread: including its open transaction */
     uint32_t names_dek_id;
     struct sr_counter sealed; /* values, since the open */
 };
@@ -111,6 +112,10 @@ int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_
                 struct sr_err *err);
 int sr_meta_put_sealed(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes plain,
                        struct sr_err *err);
+/* Encrypt @packed and the table digests as the value "state". This must be the last write of @txn.
+ */
+int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,
+                      struct sr_err *err);
 
 /* ---- Opening: one decryptor a thread or view ---- */
 
@@ -128,7 +133,7 @@ struct sr_decryptor {
 void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmdb);
 void sr_decryptor_close(struct sr_decryptor *decryptor);
 
-/* Decrypt @sealed to @out, which takes sealed.size less the overhead of @domain. SR_CORRUPT
+/* Decrypt @sealed to @out, which takes sealed.size less SR_SEALED_OVERHEAD_BYTES. SR_CORRUPT
  * when it is no sealed value or is not authentic. */
 int sr_sealed_value_open(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
                          struct sr_bytes aad, struct sr_bytes sealed, uint8_t *out,
@@ -142,5 +147,9 @@ int sr_meta_sealed_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *na
 /* Decrypt value @name of `meta`, which must hold @size bytes. */
 int sr_meta_get_sealed(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name, uint8_t *out,
                        size_t size, struct sr_err *err);
+/* Decrypt the @size bytes and the digests that sr_meta_put_state stored, and verify that `meta` has
+ * exactly the rows that it had then. SR_CORRUPT. */
+int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out, size_t size,
+                      struct sr_table_digests *ret_digests, struct sr_err *err);
 
 #endif

@@ -5,7 +5,8 @@
  *
  *   applied index u64, revision u64, compact revision u64, hash 32,
  *   compaction: target u64, cursor revision u64, cursor sub u32; indexed revision u64,
- *   term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX
+ *   term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX,
+ *   table digests (table_digest.h): key 16, a sum u64 for each table
  */
 #include <string.h>
 
@@ -44,8 +45,9 @@ void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
     memcpy(out + 102, state->configuration, state->configuration_size);
 }
 
-int sr_state_unpack(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_state,
-                    struct sr_compaction *ret_compaction, int64_t *ret_indexed, struct sr_err *err)
+static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_state,
+                        struct sr_compaction *ret_compaction, int64_t *ret_indexed,
+                        struct sr_err *err)
 {
     struct sr_state state = {
         .applied_index = sr_get_u64(in),
@@ -115,13 +117,16 @@ static int read_leases_granted(struct sr_decryptor *decryptor, MDB_txn *txn, uin
 }
 
 int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state *ret_state,
-                  struct sr_compaction *ret_compaction, int64_t *ret_indexed, struct sr_err *err)
+                  struct sr_compaction *ret_compaction, int64_t *ret_indexed,
+                  struct sr_table_digests *ret_digests, struct sr_err *err)
 {
     uint8_t packed[SR_STATE_BYTES];
-    int status = sr_meta_get_sealed(decryptor, txn, "state", packed, sizeof(packed), err);
+    struct sr_table_digests unused;
+    int status = sr_meta_get_state(decryptor, txn, packed, sizeof(packed),
+                                   ret_digests != NULL ? ret_digests : &unused, err);
 
     if (status == SR_OK) {
-        status = sr_state_unpack(packed, ret_state, ret_compaction, ret_indexed, err);
+        status = unpack_state(packed, ret_state, ret_compaction, ret_indexed, err);
     }
     if (status == SR_OK) {
         status = read_leases_granted(decryptor, txn, &ret_state->leases_granted, err);

@@ -20,9 +20,8 @@ int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_
 int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes value,
                 struct sr_err *err)
 {
-    MDB_val key = sr_lmdb_val(sr_bytes_of(name));
-    MDB_val data = sr_lmdb_val(value);
-    int status = mdb_put(txn, lmdb->meta, &key, &data, 0);
+    int status = sr_table_digest_put(&lmdb->digests, SR_DIGEST_META, txn, lmdb->meta,
+                                     sr_lmdb_val(sr_bytes_of(name)), sr_lmdb_val(value));
 
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write meta", err);
 }
@@ -76,4 +75,40 @@ int sr_meta_get_sealed(struct sr_decryptor *decryptor, MDB_txn *txn, const char 
     status = sr_sealed_value_open(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
                                   (struct sr_bytes){sealed.mv_data, sealed.mv_size}, out, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "meta: %s", name);
+}
+
+int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,
+                      struct sr_err *err)
+{
+    struct sr_buf plain = {0};
+    sr_buf_append(&plain, packed.data, packed.size);
+    sr_buf_append(&plain, lmdb->digests.key, sizeof(lmdb->digests.key));
+    for (size_t i = 0; i < SR_DIGEST_TABLES; i++) {
+        sr_buf_append_u64(&plain, lmdb->digests.sums[i]);
+    }
+    int status =
+        sr_meta_put_sealed(lmdb, txn, "state", (struct sr_bytes){plain.data, plain.size}, err);
+    sr_buf_wipe(&plain);
+    return status;
+}
+
+int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out, size_t size,
+                      struct sr_table_digests *ret_digests, struct sr_err *err)
+{
+    struct sr_buf plain = {0};
+    size_t total = size + sizeof(ret_digests->key) + sizeof(ret_digests->sums);
+    int status =
+        sr_meta_get_sealed(decryptor, txn, "state", sr_buf_extend(&plain, total), total, err);
+    if (status == SR_OK) {
+        struct sr_reader reader = sr_reader_of(plain.data, plain.size);
+        sr_read_copy(&reader, out, size);
+        sr_read_copy(&reader, ret_digests->key, sizeof(ret_digests->key));
+        for (size_t i = 0; i < SR_DIGEST_TABLES; i++) {
+            ret_digests->sums[i] = sr_read_u64(&reader);
+        }
+        status =
+            sr_table_digest_verify(ret_digests, SR_DIGEST_META, txn, decryptor->lmdb->meta, err);
+    }
+    sr_buf_wipe(&plain);
+    return status;
 }

@@ -6,8 +6,10 @@
 #include "storage/mvcc/record.h"
 
 #include "base/check.h"
+#include "storage/keys/padding.h"
 
-#define AAD_BYTES (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
+#define AAD_BYTES     (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
+#define PADDING_START 0x80 /* then zeros, as in ISO/IEC 7816-4 */
 
 int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, int64_t *ret_revision,
                      struct sr_err *err)
@@ -34,11 +36,6 @@ int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, in
 static bool is_short(const MDB_val *stored)
 {
     return stored->mv_size > 0 && (*(const uint8_t *)stored->mv_data & SR_SHORT_BIT) != 0;
-}
-
-static size_t overhead_of(bool shortened)
-{
-    return shortened ? SR_SHORT_OVERHEAD_BYTES : SR_SEALED_OVERHEAD_BYTES;
 }
 
 /* What a value of @table, 'i' or 'l', is bound to: name, revision, and in the log the sub. */
@@ -75,7 +72,7 @@ int sr_header_open(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
     bool shortened = is_short(sealed);
-    struct sr_bytes plain = {header, sealed->mv_size - overhead_of(shortened)};
+    struct sr_bytes plain = {header, sealed->mv_size - SR_SEALED_OVERHEAD_BYTES};
 
     if (plain.size > sizeof(header)) { /* or less than nothing */
         return sr_err_set(err, SR_CORRUPT, "revision %lld: header of %zu bytes",
@@ -117,6 +114,9 @@ int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
     uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD;
 
     sr_buf_append(value, header, sr_header_pack_record(header, lmdb->is_short, version));
+    sr_buf_append_u8(value, PADDING_START);
+    size_t zeros = sr_padded_size(value->size) - value->size;
+    memset(sr_buf_extend(value, zeros), 0, zeros);
     sr_buf_clear(out);
     if (lmdb->is_short) {
         sr_buf_append_u8(out, (uint8_t)(SR_SHORT_BIT | name.size / SR_NAME_BLOCK_BYTES));
@@ -140,7 +140,7 @@ int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *r
     ret->encrypted_name = sr_read_bytes(&reader, name_size);
     ret->sealed = sr_read_bytes(&reader, reader.size - reader.offset);
     if (name_size > (size_t)SR_ENCRYPTED_NAME_BYTES_MAX ||
-        ret->sealed.size < overhead_of(ret->is_short)) {
+        ret->sealed.size < SR_SEALED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
     }
     return SR_OK;
@@ -151,7 +151,7 @@ int sr_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr
 {
     uint8_t aad[AAD_BYTES];
     size_t before = value->size;
-    size_t size = record->sealed.size - overhead_of(record->is_short);
+    size_t size = record->sealed.size - SR_SEALED_OVERHEAD_BYTES;
     uint8_t *plain = sr_buf_extend(value, size);
     int status = sr_sealed_value_open(
         decryptor, txn, record->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD,
@@ -161,6 +161,10 @@ int sr_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr
     if (status != SR_OK) {
         return sr_err_prefix(err, "record of revision %lld", (long long)version->mod_revision);
     }
+    while (size > 0 && plain[size - 1] == 0) {
+        size--;
+    }
+    size = size > 0 && plain[size - 1] == PADDING_START ? size - 1 : 0;
     status =
         sr_header_unpack_record((struct sr_bytes){plain, size}, record->is_short, version, err);
     value->size += status == SR_OK ? version->value_size : 0;
@@ -173,8 +177,9 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
     uint8_t header[SR_ANY_HEADER_BYTES];
     bool shortened = is_short(first);
 
-    return (shortened ? 1 : 2) + encrypted_name_size + overhead_of(shortened) +
-           version->value_size + sr_header_pack_record(header, shortened, version);
+    return (shortened ? 1 : 2) + encrypted_name_size + SR_SEALED_OVERHEAD_BYTES +
+           sr_padded_size(version->value_size + sr_header_pack_record(header, shortened, version) +
+                          1);
 }
 
 int sr_record_find_piece(MDB_cursor *cursor, const struct sr_version *version, size_t piece,

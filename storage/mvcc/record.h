@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * How a version is stored in LMDB. The index has its sealed header (header.h). The log has its
- * record: the size of the encrypted name, that name, and, sealed, value and header.
+ * record: the size of the encrypted name, that name, and, encrypted, value, header, and padding
+ * up to a size class (storage/keys/padding.h).
  *
  * Both come in two forms, which may stand side by side. The short one has SR_SHORT_BIT in its first
  * byte, and is written from feature level 6 on. Its record has the size of the name in that byte,
@@ -87,7 +88,8 @@ struct sr_record {
     bool is_short;
 };
 
-/* Flush thread: set @out to the record of @version. The header is appended to @value for that. */
+/* Flush thread: set @out to the record of @version. Header and padding are appended to @value for
+ * that. */
 int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                    const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
                    struct sr_err *err);

@@ -285,6 +285,7 @@ static int remove_forgotten(struct sr_store *store, MDB_txn *txn, uint64_t first
         if (code != 0 || key.mv_size != SR_REQUEST_KEY_BYTES || sr_get_u64(key.mv_data) >= first) {
             break;
         }
+        sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_REQUEST, key);
         code = mdb_cursor_del(cursor, 0);
     }
     mdb_cursor_close(cursor);
@@ -318,7 +319,8 @@ int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_remembered
         }
         MDB_val key = {sizeof(key_bytes), key_bytes};
         MDB_val value = {sealed.size, sealed.data};
-        int code = mdb_put(txn, store->lmdb.request, &key, &value, 0);
+        int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_REQUEST, txn,
+                                       store->lmdb.request, key, value);
         if (code != 0) {
             status = sr_lmdb_failed(code, "write a remembered request", err);
         }

@@ -2,7 +2,8 @@
  *
  * One slice of a scrub. An old copy of a page is authentic in itself, but it makes index and log
  * differ. To look up each version in the other table would read the disk at random. So the hashes
- * of the versions are added up instead: the sums must be equal.
+ * of the versions are added up instead: the sums must be equal, and the sum of the log must be its
+ * digest (table_digest.h). One running balance tests both.
  */
 #include "storage/mvcc/scrub.h"
 
@@ -27,27 +28,30 @@ struct slice {
     uint64_t entries;
     bool has_audit; /* the transaction sees its table */
     struct sr_audit_span audit;
+    struct sr_table_digests digests;
     uint64_t audit_checked; /* the last entry in the checked pages */
     struct sr_buf events;   /* the places of those in the checked pages, SR_LOG_EVENT_BYTES each */
 };
 
-/* The key is no secret: the numbers are authenticated. */
-static uint64_t hash_of(int64_t a, int64_t b, uint32_t c)
+/* Identifies the position of compaction. The key is no secret. */
+static uint64_t hash_of(const struct sr_compaction *compaction)
 {
     static const uint8_t key[SR_SIPHASH_KEY_BYTES] = {0};
     uint8_t bytes[20];
 
-    sr_put_u64(bytes, (uint64_t)a);
-    sr_put_u64(bytes + 8, (uint64_t)b);
-    sr_put_u32(bytes + 16, c);
+    sr_put_u64(bytes, (uint64_t)compaction->target);
+    sr_put_u64(bytes + 8, (uint64_t)compaction->cursor_rev);
+    sr_put_u32(bytes + 16, compaction->cursor_sub);
     return sr_siphash(key, (struct sr_bytes){bytes, sizeof(bytes)});
 }
 
-static uint64_t weight_of(const struct slice *slice, const struct sr_version *version)
+/* The hash of @version if this pass compares sums and the version is at most at @revision, or 0. */
+static uint64_t weight_of(const struct slice *slice, const struct sr_version *version,
+                          int64_t revision)
 {
-    return version->mod_revision > slice->after.indexed
+    return slice->after.indexed == 0 || version->mod_revision > revision
                ? 0
-               : hash_of(version->mod_revision, 0, version->sub);
+               : sr_table_digest_version(&slice->digests, version->mod_revision, version->sub);
 }
 
 /* ---- Entries ---- */
@@ -87,7 +91,7 @@ static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, s
                                    sr_lmdb_val(value), &version, err);
     }
     if (status == SR_OK) {
-        slice->after.balance += weight_of(slice, &version);
+        slice->after.balance += weight_of(slice, &version, slice->after.indexed);
     }
     return status;
 }
@@ -128,7 +132,8 @@ static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *er
         uint32_t sub = sr_get_u32(slice->events.data + at + 8);
         status = sr_event_read(&reader, revision, sub, &event, err);
         if (status == SR_OK && event.version.mod_revision == revision && event.version.sub == sub) {
-            slice->after.balance -= weight_of(slice, &event.version);
+            slice->after.balance -= weight_of(slice, &event.version, slice->after.indexed) +
+                                    weight_of(slice, &event.version, slice->after.revision);
             *ret_last = revision;
         } else if (status == SR_OK || status == SR_NOT_FOUND) {
             status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is not where it belongs",
@@ -201,17 +206,19 @@ static int follow_state(struct slice *slice, struct sr_err *err)
     struct sr_compaction compaction;
     struct sr_state state;
     int64_t indexed = 0;
-    int status =
-        sr_state_read(&slice->decryptor, slice->pages.txn, &state, &compaction, &indexed, err);
+    int status = sr_state_read(&slice->decryptor, slice->pages.txn, &state, &compaction, &indexed,
+                               &slice->digests, err);
 
     if (status != SR_OK) {
         return status;
     }
     slice->audit = state.audit;
-    uint64_t now = hash_of(compaction.target, compaction.cursor_rev, compaction.cursor_sub);
+    uint64_t now = hash_of(&compaction);
     if (scrub->table == 0 && scrub->key_size == 0) {
-        *scrub =
-            (struct sr_scrub){.revision = state.revision, .indexed = indexed, .compaction = now};
+        *scrub = (struct sr_scrub){.revision = state.revision,
+                                   .indexed = indexed,
+                                   .compaction = now,
+                                   .balance = slice->digests.sums[SR_DIGEST_LOG]};
     } else if (now != scrub->compaction || indexed < scrub->indexed) {
         scrub->indexed = 0;
         scrub->balance = 0;
@@ -276,7 +283,8 @@ int sr_scrub_slice(struct sr_store *store, struct sr_scrub *scrub, uint64_t byte
     status = status == SR_OK ? follow_state(&slice, err) : status;
     status = status == SR_OK ? walk_table(&slice, scrub, err) : status;
     if (status == SR_OK && slice.after.table == TABLES && slice.after.balance != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "index and log do not have the same versions");
+        status =
+            sr_err_set(err, SR_CORRUPT, "index and log do not have the versions that were written");
     }
     *ret_bytes = slice.pages.file.read_bytes;
     sr_buf_close(&slice.events);

@@ -5,7 +5,8 @@
  *
  *   pages     as pages.h says, before LMDB looks at them; none may be in the free list
  *   entries   each header and each record is authentic
- *   tables    index and log have the same versions, unless compaction worked during the pass
+ *   tables    `meta` matches its digest; index and log have the versions that were written,
+ *             unless compaction worked during the pass
  *
  * Any thread, one at a time.
  */
@@ -25,7 +26,7 @@ struct sr_scrub {
     int64_t revision;    /* when the pass began: later records are for the next one */
     int64_t indexed;     /* index and log are compared up to this revision; 0: not at all */
     uint64_t compaction; /* a hash of where it stood when the pass began */
-    uint64_t balance;    /* the hashes of the versions in the index, less those in the log */
+    uint64_t balance;    /* of the hashes of versions; 0 at the end of a pass */
 };
 
 /* Check about @bytes_max more, for about 100 ms at most, and advance @scrub. @ret_bytes is what was

@@ -13,16 +13,13 @@
 
 #define EPOCH_KEY_BYTES   4
 #define EPOCH_VALUE_BYTES (SR_SALT_BYTES + 4)
-#define EPOCH_MAX         0x7fffffu /* what the short form has room for: a start a minute, for 16 years */
+#define EPOCH_MAX         0x7fffffffu /* the highest bit marks the form */
 
-static bool is_short(uint32_t domain)
+/* The bit of the stored epoch that marks the short form of a record or header. */
+static uint32_t form_of(uint32_t domain)
 {
-    return domain == SR_DOMAIN_SHORT_RECORD || domain == SR_DOMAIN_SHORT_HEADER;
-}
-
-static size_t overhead_of(uint32_t domain)
-{
-    return is_short(domain) ? SR_SHORT_OVERHEAD_BYTES : SR_SEALED_OVERHEAD_BYTES;
+    bool is_short = domain == SR_DOMAIN_SHORT_RECORD || domain == SR_DOMAIN_SHORT_HEADER;
+    return is_short ? SR_SHORT_BIT << 24 : 0;
 }
 
 static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t dek_id,
@@ -139,20 +136,19 @@ int sr_sealed_value_make(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, st
     if (status != SR_OK) {
         return status;
     }
+    if (!session->is_randomized) {
+        sr_sealer_randomize(session->sealer);
+        session->is_randomized = true;
+    }
     sr_count(&lmdb->sealed, 1);
     counter = sr_sealer_next(session->sealer);
-    sealed = sr_buf_extend(out, plain.size + overhead_of(domain));
-    if (is_short(domain)) {
-        sr_put_u32(sealed, SR_SHORT_BIT << 24 | session->epoch << 8);
-        sr_put_u32(sealed + 3, (uint32_t)counter);
-    } else {
-        sr_put_u32(sealed, session->epoch);
-        sr_put_u64(sealed + 4, counter);
-    }
+    sealed = sr_buf_extend(out, plain.size + SR_SEALED_OVERHEAD_BYTES);
+    sr_put_u32(sealed, session->epoch | form_of(domain));
+    sr_put_u64(sealed + 4, counter);
     status = sr_seal(session->sealer, domain, counter, aad.data, aad.size, plain.data, plain.size,
-                     sealed + overhead_of(domain) - SR_SEAL_TAG_BYTES, err);
+                     sealed + SR_SEALED_PREFIX_BYTES, err);
     if (status != SR_OK) {
-        out->size -= plain.size + overhead_of(domain);
+        out->size -= plain.size + SR_SEALED_OVERHEAD_BYTES;
     }
     return status;
 }
@@ -165,6 +161,7 @@ void sr_sealed_value_end(struct sr_lmdb *lmdb, bool committed)
         session->committed = true;
     }
     session->stored_in = NULL;
+    session->is_randomized = false;
 }
 
 void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmdb)
@@ -225,18 +222,17 @@ int sr_sealed_value_open(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t 
                          struct sr_err *err)
 {
     struct sr_sealer *sealer = NULL;
-    size_t overhead = overhead_of(domain);
 
-    if (sealed.size < overhead) {
+    if (sealed.size < SR_SEALED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "a box of %zu bytes", sealed.size);
     }
-    uint32_t first = sr_get_u32(sealed.data);
-    uint32_t epoch = is_short(domain) ? (first ^ SR_SHORT_BIT << 24) >> 8 : first;
-    uint64_t counter = is_short(domain) ? sr_get_u32(sealed.data + 3) : sr_get_u64(sealed.data + 4);
+    uint32_t epoch = sr_get_u32(sealed.data) ^ form_of(domain);
+    uint64_t counter = sr_get_u64(sealed.data + 4);
     int status = decryptor_find(decryptor, txn, epoch, &sealer, err);
     if (status != SR_OK) {
         return status;
     }
     return sr_unseal(sealer, domain, counter, aad.data, aad.size,
-                     sealed.data + overhead - SR_SEAL_TAG_BYTES, sealed.size - overhead, out, err);
+                     sealed.data + SR_SEALED_PREFIX_BYTES, sealed.size - SR_SEALED_OVERHEAD_BYTES,
+                     out, err);
 }

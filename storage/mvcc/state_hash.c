@@ -6,7 +6,7 @@
 #include "storage/mvcc/state_hash.h"
 
 #include "base/alloc.h"
-#include "storage/keys/provider.h"
+#include "storage/keys/evp.h"
 
 enum {
     EVENT_PUT = 1,

@@ -166,7 +166,8 @@ struct sr_store_point {
 /* The point that new views see. Index 0: nothing was applied yet. */
 void sr_store_point(const struct sr_store *store, struct sr_store_point *ret);
 
-/* The result of a Check command: the state hash after everything before it in the log. */
+/* The result of a Check command: a hash of the state hash and of all system records, after
+ * everything before it in the log. */
 struct sr_store_check {
     uint64_t index; /* of the log entry with the Check; 0: none since the start */
     int64_t revision;

@@ -146,15 +146,14 @@ void sr_applying_free(struct sr_applying *applying); /* at close; NULL is fine *
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction);
 void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
                    const struct sr_compaction *compaction, int64_t indexed);
-int sr_state_unpack(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_state,
-                    struct sr_compaction *ret_compaction, int64_t *ret_indexed, struct sr_err *err);
 /* The name of state.requests in `meta`. It is there only while the clock runs. */
 #define SR_REQUEST_CLOCK_NAME "requests"
 /* The name of state.leases_granted. It is there only once that is above 0. */
 #define SR_LEASES_GRANTED_NAME "leases"
-/* Read all of this through @txn. */
+/* Read all of this through @txn, and verify the digest of `meta`. @ret_digests may be NULL. */
 int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state *ret_state,
-                  struct sr_compaction *ret_compaction, int64_t *ret_indexed, struct sr_err *err);
+                  struct sr_compaction *ret_compaction, int64_t *ret_indexed,
+                  struct sr_table_digests *ret_digests, struct sr_err *err);
 
 /* view.c */
 enum {

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "storage/keys/padding.h"
 #include "storage/raftlog/internal.h"
 
 #define VERSION         1
@@ -171,6 +172,12 @@ size_t sr_raftlog_frame_bytes(size_t body)
     return (bytes + SR_RAFTLOG_SECTOR - 1) / SR_RAFTLOG_SECTOR * SR_RAFTLOG_SECTOR;
 }
 
+size_t sr_raftlog_body_bytes(size_t entries)
+{
+    return sr_raftlog_frame_bytes(sr_padded_size(entries)) - SR_RAFTLOG_FRAME_HEADER -
+           SR_SEAL_TAG_BYTES - END_MARK_BYTES;
+}
+
 /* Build the additional authenticated data: @size bytes of the header, and its place. */
 static size_t frame_aad(const uint8_t *header, size_t size, struct sr_raftlog_place place,
                         uint8_t out[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES])
@@ -182,7 +189,7 @@ static size_t frame_aad(const uint8_t *header, size_t size, struct sr_raftlog_pl
 }
 
 int sr_raftlog_frame_seal(struct sr_sealer *sealer, struct sr_raftlog_place place,
-                          struct sr_raftlog_frame *frame, const uint8_t *body, uint8_t *out,
+                          struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
                           uint8_t ret_tag[SR_SEAL_TAG_BYTES], struct sr_err *err)
 {
     uint8_t aad[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES];
@@ -190,6 +197,12 @@ int sr_raftlog_frame_seal(struct sr_sealer *sealer, struct sr_raftlog_place plac
     uint8_t *sealed = out + SR_RAFTLOG_FRAME_HEADER;
     uint64_t body_counter;
 
+    sr_check(entries.size <= frame->body);
+    memset(sealed + entries.size, 0, frame->body - entries.size);
+    if (entries.size > 0) {
+        memcpy(sealed, entries.data, entries.size);
+    }
+    sr_sealer_randomize(sealer);
     frame->counter = sr_sealer_next(sealer);
     body_counter = sr_sealer_next(sealer);
     sr_check(body_counter == frame->counter + 1);
@@ -209,7 +222,7 @@ int sr_raftlog_frame_seal(struct sr_sealer *sealer, struct sr_raftlog_place plac
     }
     size = frame_aad(out, SR_RAFTLOG_FRAME_HEADER, place, aad);
     status =
-        sr_seal(sealer, SR_DOMAIN_FRAME, body_counter, aad, size, body, frame->body, sealed, err);
+        sr_seal(sealer, SR_DOMAIN_FRAME, body_counter, aad, size, sealed, frame->body, sealed, err);
     if (status != SR_OK) {
         return status;
     }

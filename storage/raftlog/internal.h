@@ -10,7 +10,7 @@
  *   frame      magic 4, flags 4, body size 4, entry count 4, first index 8, truncate-from 8,
  *              counter 8, chain value before 16, tag of all these 16; sealed body and tag; zeros;
  *              end mark 4. Whole sectors, and none of them all zeros.
- *   body       for each entry: term 8, type 4, size 4, data
+ *   body       for each entry: term 8, type 4, size 4, data; then zeros, to hide their size
  *   vote       two slots of a sector: preamble, sequence 8, counter 8, sealed {term, voted for,
  *              newest segment, oldest segment, rollback finding: member, term, index} and
  *              tag, zeros
@@ -100,10 +100,13 @@ struct sr_raftlog_place {
 };
 
 size_t sr_raftlog_frame_bytes(size_t body);
-/* Seal @body to @out, which takes sr_raftlog_frame_bytes. Uses two counter values. @ret_tag gets
- * the new chain value. */
+/* The size of the body for @entries bytes of entries: padded to a size class, and then to the end
+ * of the frame's last sector. */
+size_t sr_raftlog_body_bytes(size_t entries);
+/* Pad @entries to frame->body bytes and encrypt them to @out, which takes sr_raftlog_frame_bytes.
+ * Uses two counter values. @ret_tag gets the new chain value. */
 int sr_raftlog_frame_seal(struct sr_sealer *sealer, struct sr_raftlog_place place,
-                          struct sr_raftlog_frame *frame, const uint8_t *body, uint8_t *out,
+                          struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
                           uint8_t ret_tag[SR_SEAL_TAG_BYTES], struct sr_err *err);
 /* Check only the header, which is in the first sector of a frame. */
 int sr_raftlog_frame_header_open(struct sr_sealer *sealer, struct sr_raftlog_place place,

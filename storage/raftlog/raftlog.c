@@ -111,8 +111,8 @@ static int undo_write(struct sr_raftlog *log, size_t bytes, struct sr_err *err)
 }
 
 /* Seal, write and sync one frame. Readers see it afterwards. */
-static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame, const uint8_t *body,
-                       struct sr_err *err)
+static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
+                       struct sr_bytes entries, struct sr_err *err)
 {
     struct sr_raftlog_writer *writer = &log->writer;
     size_t bytes = sr_raftlog_frame_bytes(frame->body);
@@ -129,7 +129,7 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame, c
     struct sr_raftlog_place place = {.number = writer->number, .offset = writer->end};
     uint8_t *sealed = sr_raftlog_aligned(&log->frame, bytes);
     memcpy(frame->before, writer->tag, sizeof(frame->before));
-    status = sr_raftlog_frame_seal(writer->sealer, place, frame, body, sealed, tag, err);
+    status = sr_raftlog_frame_seal(writer->sealer, place, frame, entries, sealed, tag, err);
     if (status != SR_OK) {
         return status;
     }
@@ -178,10 +178,10 @@ static int write_pending(struct sr_raftlog *log, struct sr_err *err)
         size_t bytes = 0;
         struct sr_raftlog_frame frame = {.first_index = pending->base + done + 1};
         frame.count = (uint32_t)group_count(pending, done, &bytes);
-        frame.body = (uint32_t)bytes;
+        frame.body = (uint32_t)sr_raftlog_body_bytes(bytes);
         frame.truncate_from = done == 0 ? pending->truncate_from : 0;
         const uint8_t *body = frame.count > 0 ? pending->body.data + pending->starts[done] : NULL;
-        status = write_frame(log, &frame, body, err);
+        status = write_frame(log, &frame, (struct sr_bytes){body, bytes}, err);
         if (status != SR_OK) {
             if (done > 0) {
                 pending_written(pending, done);

@@ -152,7 +152,7 @@ static int check_entries(const struct sr_raftlog_frame *frame, const uint8_t *bo
             *term_max = entry.term;
         }
     }
-    if (reader.failed || sr_reader_left(&reader) != 0) {
+    if (reader.failed || !sr_raftlog_is_zero(body + reader.offset, sr_reader_left(&reader))) {
         return sr_err_set(err, SR_CORRUPT, "its entries do not fill it");
     }
     return SR_OK;

@@ -176,6 +176,7 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     sr_check(log->vote_fd >= 0); /* loaded or created */
     uint8_t slot[SR_RAFTLOG_SECTOR] = {0};
     uint8_t plain[SEALED_BYTES];
+    sr_sealer_randomize(log->vote_sealer);
     uint64_t counter = sr_sealer_next(log->vote_sealer);
 
     log->vote.sequence++;

@@ -47,16 +47,12 @@ static int take_point(struct sr_changes_reader *reader, struct sr_view *view, in
                       struct sr_err *err)
 {
     struct sr_changes_info *info = &reader->info;
-    uint8_t packed[SR_STATE_BYTES];
     struct sr_compaction compaction;
     struct sr_state state;
     int64_t indexed;
     int status =
-        sr_meta_get_sealed(&view->decryptor, view->txn, "state", packed, sizeof(packed), err);
+        sr_state_read(&view->decryptor, view->txn, &state, &compaction, &indexed, NULL, err);
 
-    if (status == SR_OK) {
-        status = sr_state_unpack(packed, &state, &compaction, &indexed, err);
-    }
     if (status == SR_OK) {
         status = take_audit(reader, view, err);
     }

@@ -76,8 +76,8 @@ static int take_point(struct sr_snapshot_reader *reader, struct sr_view *view, s
 {
     struct sr_compaction compaction;
     int64_t indexed;
-    int status =
-        sr_state_read(&view->decryptor, view->txn, &reader->state, &compaction, &indexed, err);
+    int status = sr_state_read(&view->decryptor, view->txn, &reader->state, &compaction, &indexed,
+                               NULL, err);
 
     if (status != SR_OK) {
         return status;

@@ -93,14 +93,26 @@ void sr_cluster_part_foresee(struct sr_store *store, struct sr_bytes packed)
 
 /* ---- Apply ---- */
 
-static void note_check(struct sr_store *store)
+/* The state hash covers how the system records changed. Also hash the ones that are in use now. */
+static int note_check(struct sr_store *store, struct sr_statehash *hash, struct sr_err *err)
 {
     struct sr_store_check check = {.index = store->apply.applied_index + 1,
                                    .revision = store->apply.revision};
-    memcpy(check.hash, store->apply.hash, sizeof(check.hash));
-    pthread_mutex_lock(&store->mutex);
-    store->check = check;
-    pthread_mutex_unlock(&store->mutex);
+    sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
+    for (size_t id = 0; id < SR_PARTS; id++) {
+        const struct sr_part *part = store->parts[id];
+        if (part != NULL) {
+            sr_statehash_part(hash, store->part_rows[id].event,
+                              (struct sr_bytes){part->packed, part->size});
+        }
+    }
+    int status = sr_statehash_end(hash, check.hash, err);
+    if (status == SR_OK) {
+        pthread_mutex_lock(&store->mutex);
+        store->check = check;
+        pthread_mutex_unlock(&store->mutex);
+    }
+    return status;
 }
 
 /* Store the new record and add it to the state hash. */
@@ -180,10 +192,9 @@ int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                           "a command of feature level %u, but this node acts at level %u",
                           level_of(change), store->options.feature_level);
     }
-    if (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
-        note_check(store);
-    }
-    return change_record(store, hash, change, reply, ret_error, err);
+    bool is_check = change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    int status = is_check ? note_check(store, hash, err) : SR_OK;
+    return status == SR_OK ? change_record(store, hash, change, reply, ret_error, err) : status;
 }
 
 /* Whether @command adds to the state. As in etcd, a grant counts as a put. */

@@ -45,18 +45,12 @@ static int load(struct sr_store *store, struct sr_err *err)
         return sr_lmdb_failed(status, "load state", err);
     }
     status = sr_state_read(&store->decryptor, txn, &store->durable, &store->compaction,
-                           &store->index_buffer.indexed, err);
-    if (status == SR_OK && !store->lmdb.checked_whole) {
-        status = sr_verify_unindexed(store->dir, store->index_buffer.indexed, err);
+                           &store->index_buffer.indexed, &store->lmdb.digests, err);
+    if (status == SR_OK) {
+        status = sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
     }
     if (status == SR_OK) {
         status = sr_parts_load(store, txn, err);
-    }
-    bool has_audit = atomic_load(&store->lmdb.has_audit);
-    if (status == SR_OK && store->durable.applied_index > 0 &&
-        (has_audit != (store->durable.audit.head.number > 0) ||
-         has_audit != (store->parts[SR_PART_AUDIT] != NULL))) {
-        status = sr_err_set(err, SR_CORRUPT, "audit log: its table, head or policy was deleted");
     }
     if (status == SR_OK) {
         status = sr_subject_file_load(store, txn, err);

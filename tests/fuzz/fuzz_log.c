@@ -160,8 +160,7 @@ static void put_frames(const uint8_t *data, size_t size)
         }
         memcpy(frame.before, tag, sizeof(tag));
         sr_check(sr_raftlog_frame_seal(sealer, (struct sr_raftlog_place){header.number, offset},
-                                       &frame, bytes.size == 0 ? tag : bytes.data,
-                                       file.data + offset, tag, &err) == SR_OK);
+                                       &frame, bytes, file.data + offset, tag, &err) == SR_OK);
         offset += sr_raftlog_frame_bytes(frame.body);
     }
     sr_sealer_free(sealer);

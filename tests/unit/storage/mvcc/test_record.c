@@ -122,12 +122,12 @@ static int64_t bytes_a_key(uint64_t *seed)
     return bytes / 10000;
 }
 
-static void a_key_of_280_bytes_takes_less_than_500(void **state)
+static void a_key_of_280_bytes_takes_less_than_530(void **state)
 {
     uint64_t seed = 1;
     (void)state;
-    assert_in_range(bytes_a_key(&seed), 280, 499);
-    assert_in_range(bytes_a_key(NULL), 280, 460);
+    assert_in_range(bytes_a_key(&seed), 280, 529);
+    assert_in_range(bytes_a_key(NULL), 280, 490);
 }
 
 /* Long names make many leaves. A slice then takes fewer headers than a memtable brings. */
@@ -156,7 +156,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(headers_keep_their_extremes),
         cmocka_unit_test(older_versions_are_shut_out_by_the_first_short_record),
-        cmocka_unit_test(a_key_of_280_bytes_takes_less_than_500),
+        cmocka_unit_test(a_key_of_280_bytes_takes_less_than_530),
         cmocka_unit_test(a_large_index_keeps_up_between_flushes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,8 @@
 #include <fcntl.h>
 
 #include "storage/mvcc/event.h"
+#include "storage/mvcc/leases.h"
+#include "storage/mvcc/record.h"
 #include "storage/mvcc/scrub.h"
 
 #define PAGE 4096
@@ -199,6 +201,46 @@ static void a_version_that_the_index_lacks_is_found(void **state)
     assert_non_null(strstr(err.text, "index and log"));
 }
 
+static void delete_row(MDB_dbi table, MDB_val key)
+{
+    MDB_txn *txn;
+
+    assert_int_equal(mdb_txn_begin(fixture.store->lmdb.env, NULL, 0, &txn), 0);
+    assert_int_equal(mdb_del(txn, table, &key, NULL), 0);
+    assert_int_equal(mdb_txn_commit(txn), 0);
+}
+
+static void a_version_that_both_tables_lack_is_found(void **state)
+{
+    struct sr_lmdb *lmdb = &fixture.store->lmdb;
+    uint8_t log_key[SR_LOG_KEY_BYTES];
+    struct sr_idx_key idx_key;
+
+    (void)state;
+    idx_key.encrypted_name_size =
+        sr_key_encode(lmdb->codec, (const uint8_t *)"key/000", 7, idx_key.bytes);
+    sr_idx_key_set_revision(&idx_key, 2);
+    sr_log_key_pack(log_key, 2, 0, 0);
+    delete_row(lmdb->idx, sr_idx_key_val(&idx_key));
+    delete_row(lmdb->log, (MDB_val){sizeof(log_key), log_key});
+    assert_int_equal(scrub_by_pages(), SR_CORRUPT);
+    assert_false(opens(0));
+}
+
+static void a_flush_does_not_validate_a_removed_system_record(void **state)
+{
+    (void)state;
+    sr_lease_add(fixture.store, &(struct sr_lease){.id = 1, .ttl = 60, .revision = 1});
+    change(1);
+    fixture_flush(&fixture);
+    delete_row(fixture.store->lmdb.meta, sr_lmdb_val(sr_bytes_of(SR_LEASES_GRANTED_NAME)));
+    change(2);
+    fixture_flush(&fixture);
+    assert_int_equal(scrub_by_pages(), SR_CORRUPT);
+    assert_false(opens(1));
+    assert_non_null(strstr(err.text, "meta: a row was removed"));
+}
+
 static void work(unsigned compact_one_in)
 {
     for (int i = 0; i < 3; i++) {
@@ -261,6 +303,10 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_file_that_was_cut_does_not_open, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_that_the_index_lacks_is_found, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_version_that_both_tables_lack_is_found, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_flush_does_not_validate_a_removed_system_record, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_pass_goes_on_through_writes_and_starts, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(commits_during_a_slice_are_no_damage, set_up, tear_down),

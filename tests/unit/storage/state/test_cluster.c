@@ -471,12 +471,29 @@ static void a_check_notes_the_hash_of_what_is_before_it(void **state)
     sr_store_last_check(fixture->store, &check);
     assert_int_equal(check.index, index + 1);
     assert_int_equal(check.revision, revision);
-    assert_memory_equal(check.hash, hash, sizeof(hash));
     /* The check itself changed nothing. */
     assert_record(fixture, "epoch 0:");
+    /* The put after it in the same batch is not covered. */
+    memcpy(hash, check.hash, sizeof(hash));
+    applied(fixture, check_replicas());
+    sr_store_last_check(fixture->store, &check);
+    assert_memory_not_equal(check.hash, hash, sizeof(hash));
 }
 
-/* ---- Disk, hash, other nodes ---- */
+static void a_check_covers_the_system_records(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_store_check checks[3];
+    applied(fixture, init_voters(3));
+    for (size_t i = 0; i < 3; i++) {
+        struct sr_part **record = &fixture->store->parts[SR_PART_USERS];
+        *record = i == 2 ? sr_part_new(sr_bytes_of(""), NULL) : NULL; /* not through a command */
+        applied(fixture, check_replicas());
+        sr_store_last_check(fixture->store, &checks[i]);
+    }
+    assert_memory_equal(checks[1].hash, checks[0].hash, sizeof(checks[0].hash));
+    assert_memory_not_equal(checks[2].hash, checks[0].hash, sizeof(checks[0].hash));
+}
 
 static void the_record_survives(void **state)
 {
@@ -604,6 +621,7 @@ int main(void)
         commands_test(an_alarm_is_not_remembered_as_an_answer),
         commands_test(the_accused_member_knows),
         commands_test(a_check_notes_the_hash_of_what_is_before_it),
+        commands_test(a_check_covers_the_system_records),
         commands_test(the_record_survives),
         cmocka_unit_test(the_state_hash_covers_the_record),
         commands_test(a_lower_level_refuses_rather_than_skips),

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The provider's functions give what EVP gives, however one object is used again.
+ * A reused context gives the same results as a new one, also after a failed authentication.
  */
 #include "tests/unit/cmocka.h"
 
 #include <openssl/evp.h>
 
-#include "storage/keys/provider.h"
+#include "storage/keys/evp.h"
 #include "storage/keys/seal.h"
 
 enum { MOST = 300 };

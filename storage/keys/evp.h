@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * AES-256-GCM and SHA-256 for many small messages. For each of them, EVP of OpenSSL 3.0 asks for
- * parameters by name, or allocates a context: a third of the time of a record. So EVP only chooses
- * the provider, by the system's configuration, and its functions are called directly
- * (provider-cipher(7), provider-digest(7)).
+ * AES-256-GCM and SHA-256 from OpenSSL, with contexts that are reused for many messages.
  *
  * An object is for one thread at a time. Making one aborts without memory. A function that returns
- * bool gives false if OpenSSL refuses.
+ * bool gives false if OpenSSL fails.
  */
-#ifndef SR_STORAGE_KEYS_PROVIDER_H
-#define SR_STORAGE_KEYS_PROVIDER_H
+#ifndef SR_STORAGE_KEYS_EVP_H
+#define SR_STORAGE_KEYS_EVP_H
 
 #include "base/buf.h"
 
