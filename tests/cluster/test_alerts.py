@@ -12,7 +12,7 @@ import pytest
 HERE = pathlib.Path(__file__).resolve().parent
 
 pytestmark = pytest.mark.skipif(shutil.which("promtool") is None,
-                                reason="no promtool: deploy/dependencies --tests installs it")
+                                reason="no promtool: deploy/dependencies --all-tests installs it")
 
 
 def promtool(*words):
