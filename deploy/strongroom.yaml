@@ -175,6 +175,9 @@ admin:
   # With tls: /livez and /readyz tell their status code, and no more, also to a client without a
   # certificate. The probes of Kubernetes have none.
   open_probes: false
+  # Also serve these pages over plain HTTP at this loopback address, for a browser through ssh -L.
+  # `strongroom init` sets it. Default: none.
+  # loopback_listen: 127.0.0.1:2382
 
 storage:
   # Address space for the database file, 64 MiB to 64 TiB: the most that it can ever grow to. It
@@ -229,6 +232,10 @@ audit:
 # How users log in, once authentication is on (docs/operations/users.md). All nodes follow the rules
 # of the one that leads: give all of them the same values.
 login:
+  # Authentication is always on: this node serves no records without it, the leader enables it, and
+  # `auth disable` is rejected. The user root is created without a password: a client certificate with
+  # that common name is the administrator. `strongroom init` writes true, and 12 and 3 for the next two.
+  required: false
   # New passwords have at least so many characters, at most 128, and are no common ones. 0: any will do.
   password_length: 0
   # Of small letters, capitals, digits and others, a new password has at least so many kinds; 0 to 4.

@@ -91,6 +91,7 @@ static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
     }
     tls = tls_of(bootstrap, SR_PORT_ADMIN);
     struct sr_admin_options options = {.listen = config->admin.listen,
+                                       .loopback_listen = config->admin.loopback_listen,
                                        .tls = tls.port == NULL ? NULL : &tls,
                                        .open_probes = config->admin.open_probes,
                                        .node_name = config->name,

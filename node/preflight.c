@@ -216,6 +216,9 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
         found += check_port(first, "client.listen", config->client.listen);
         found += check_port(first, "peer.listen", config->peer.listen);
         found += check_port(first, "admin.listen", config->admin.listen);
+        if (config->admin.loopback_listen != NULL) {
+            found += check_port(first, "admin.loopback_listen", config->admin.loopback_listen);
+        }
     }
     return found;
 }

@@ -86,6 +86,7 @@ static void describe_node(struct sr_node *node)
     const struct sr_config *config = node->config;
     node->pages = (struct sr_admin_options){
         .listen = config->admin.listen,
+        .loopback_listen = config->admin.loopback_listen,
         .node_name = config->name,
         .zone = sr_config_self(config)->zone,
         .cluster_name = config->cluster.name,

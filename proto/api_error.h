@@ -140,6 +140,11 @@ enum sr_grpc_code {
       "etcdserver: permission is not granted to the role")                                         \
     X(AUTH_NOT_ENABLED, FAILED_PRECONDITION, "etcdserver: authentication is not enabled")          \
     X(INVALID_TOKEN, UNAUTHENTICATED, "etcdserver: invalid auth token")                            \
+    X(AUTH_PENDING, UNAVAILABLE,                                                                   \
+      "strongroom: this node has login.required, and the leader has not enabled authentication "   \
+      "yet: try again")                                                                            \
+    X(AUTH_REQUIRED, FAILED_PRECONDITION,                                                          \
+      "strongroom: authentication cannot be disabled while login.required is set")                 \
     X(USERS_FULL, RESOURCE_EXHAUSTED,                                                              \
       "strongroom: users, roles and permissions take more than 768 KiB together")                  \
     X(USER_NAME_TOO_LONG, INVALID_ARGUMENT,                                                        \

@@ -82,7 +82,7 @@
  * closed (node/net/guests.h). */
 #define SR_GUESTS_MAX 256
 /* Descriptors that clients never get: 256 for connections without a certificate yet, 192 for the
- * peer port, 64 for the admin port, and the rest for the log, the state, snapshots, targets and
+ * peer port, 80 for the admin port, and the rest for the log, the state, snapshots, targets and
  * links. */
 #define SR_DESCRIPTORS_KEPT 704
 /* Open calls of one connection; more are refused with REFUSED_STREAM, which clients retry. */

@@ -5,7 +5,7 @@ add_executable(strongroom
     dev.c dev_node.c drill.c erase.c export.c help.c import.c import_records.c
     evidence.c evidence_access.c evidence_answer.c evidence_audit.c evidence_keys.c evidence_print.c
     evidence_resilience.c
-    check_disk.c init.c init_files.c
+    check_disk.c init.c init_files.c record_policy.c dev_users.c
     input.c invocation.c job.c supervisor.c keygen.c keys.c lease.c leave.c live_etcd.c loader.c lock.c manual.c
     member.c members.c newfile.c node_settings.c options.c output.c pki.c profile.c progress.c rebuild.c records.c
     recover.c remote.c remote_call.c restore.c restore_options.c restore_print.c role.c rotation.c settings.c

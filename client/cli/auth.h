@@ -20,5 +20,7 @@ int auth_print_names(const char *field, char *const *names, size_t count);
 /* In role.c: "read", "write" or "readwrite"; and the option that names its range, or "key". */
 const char *auth_access_name(const Authpb__Permission *permission);
 const char *auth_kind_of_range(const Authpb__Permission *permission);
+/* Append the range end of the keys that start with @prefix to @end, which is empty. */
+void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end);
 
 #endif

@@ -77,6 +77,12 @@ int issuer_open(const struct sr_certificate_request *request, struct issuer *iss
     return SR_OK;
 }
 
+/* Ed25519 and Ed448 keys sign without a separate digest. */
+const EVP_MD *issuer_digest(const EVP_PKEY *key)
+{
+    return EVP_PKEY_is_a(key, "ED25519") || EVP_PKEY_is_a(key, "ED448") ? NULL : EVP_sha256();
+}
+
 /* ---- Extensions ---- */
 
 static bool add_text(X509 *certificate, X509 *issuer, int nid, const char *value)
@@ -240,7 +246,8 @@ static int sign_certificate(const struct sr_certificate_request *request,
     if (status != SR_OK) {
         return status;
     }
-    return X509_sign(certificate, is_ca ? key : issuer->key, EVP_sha256()) > 0
+    EVP_PKEY *signing_key = is_ca ? key : issuer->key;
+    return X509_sign(certificate, signing_key, issuer_digest(signing_key)) > 0
                ? SR_OK
                : crypto_failed(err, "signature");
 }
@@ -276,6 +283,30 @@ int sr_certificate_make(const struct sr_certificate_request *request, const char
     }
     if (status == SR_OK) {
         status = sign_and_write(request, &issuer, certificate_path, key_path, err);
+    }
+    issuer_close(&issuer);
+    return status;
+}
+
+int sr_certificate_copy_ca(const struct sr_certificate_request *request, const char *path,
+                           struct sr_err *err)
+{
+    struct issuer issuer = {0};
+    int status = issuer_open(request, &issuer, err);
+    if (status == SR_OK && X509_check_ca(issuer.certificate) == 0) {
+        status = sr_err_set(err, SR_INVALID, "%s: not a CA certificate", request->ca_certificate);
+    }
+    if (status == SR_OK && (X509_cmp_current_time(X509_get0_notBefore(issuer.certificate)) >= 0 ||
+                            X509_cmp_current_time(X509_get0_notAfter(issuer.certificate)) <= 0)) {
+        status =
+            sr_err_set(err, SR_INVALID, "%s: expired, or not valid yet", request->ca_certificate);
+    }
+    if (status == SR_OK) {
+        BIO *pem = BIO_new(BIO_s_mem());
+        status = pem != NULL && PEM_write_bio_X509(pem, issuer.certificate) == 1
+                     ? write_pem(pem, path, 0644, err)
+                     : crypto_failed(err, "PEM");
+        BIO_free(pem);
     }
     issuer_close(&issuer);
     return status;

@@ -48,6 +48,14 @@ struct issuer {
 int issuer_open(const struct sr_certificate_request *request, struct issuer *issuer,
                 struct sr_err *err);
 void issuer_close(struct issuer *issuer);
+/* The digest with which @key signs; NULL if its algorithm takes none. */
+const EVP_MD *issuer_digest(const EVP_PKEY *key);
+
+/* Check that the CA of @request can issue certificates now, and write its certificate to the new
+ * file @path. Nothing else in its file is copied, such as a key or a root. SR_INVALID: it cannot;
+ * and errors as above. */
+int sr_certificate_copy_ca(const struct sr_certificate_request *request, const char *path,
+                           struct sr_err *err);
 
 #define CRL_DAYS 365
 

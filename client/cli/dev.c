@@ -10,16 +10,19 @@
 #include "base/clock.h"
 #include "client/cli/commands.h"
 #include "client/cli/dev_node.h"
+#include "client/cli/dev_users.h"
 #include "client/cli/job.h"
 #include "client/cli/options.h"
 #include "client/cli/output.h"
+#include "client/cli/text.h"
 
 #define NAME         "strongroom dev"
 #define START_MS_MAX 60000
 #define GO_ON        (-1) /* in place of an exit code */
 
 struct dev {
-    int port;
+    struct dev_settings settings;
+    struct dev_users users;
     char **command; /* NULL: none */
     sigset_t signals;
     sigset_t blocked_before;
@@ -34,44 +37,75 @@ struct variable {
 
 static void print_help(void)
 {
-    fputs(
-        "usage: strongroom dev [OPTION]...\n"
-        "       strongroom dev [OPTION]... -- COMMAND [ARGUMENT]...\n"
-        "\n"
-        "Runs one node on 127.0.0.1, for development and tests. Its keys and data are in a\n"
-        "new directory below TMPDIR, which is removed at the end. When the node is ready, this\n"
-        "prints the environment for strongroom, libstrongroom and etcdctl. Ctrl-C ends it.\n"
-        "JSON is one line, with environment, directory, admin_url, node_pid and ready_ms.\n"
-        "\n"
-        "With a COMMAND, it prints nothing, runs that in this environment, and ends with its\n"
-        "exit code.\n"
-        "\n"
-        "  --port N             the port for clients; 0 takes a free one. The default is 2379,\n"
-        "                       or a free one if that is taken or there is a COMMAND\n" OUTPUT_HELP,
-        stdout);
+    fputs("usage: strongroom dev [OPTION]...\n"
+          "       strongroom dev [OPTION]... -- COMMAND [ARGUMENT]...\n"
+          "\n"
+          "Runs one node on 127.0.0.1, for development and tests. Its keys and data are in a\n"
+          "new directory below TMPDIR, which is removed at the end. When the node is ready, this\n"
+          "prints the environment for strongroom, libstrongroom and etcdctl. Ctrl-C ends it.\n"
+          "JSON is one line, with environment, directory, admin_url, node_pid and ready_ms.\n"
+          "\n"
+          "With a COMMAND, it prints nothing, runs that in this environment, and ends with its\n"
+          "exit code.\n"
+          "\n"
+          "  --port N             the port for clients; 0 takes a free one. The default is 2379,\n"
+          "                       or a free one if that is taken or there is a COMMAND\n"
+          "  --audit              turn the audit log on; --audit-reads implies this\n" POLICY_HELP
+          "  --user NAME=PREFIX   turn authentication on, and add a user that may read and write\n"
+          "                       keys with this prefix; repeatable. Its certificate and key are\n"
+          "                       NAME.crt and NAME.key in $STRONGROOM_DEV_DIR\n" OUTPUT_HELP,
+          stdout);
+}
+
+static int set_option(struct dev *dev, int option)
+{
+    int64_t port = 0;
+    const char *fault = NULL;
+    switch (option) {
+    case 'p':
+        if (!text_to_number(optarg, 0, UINT16_MAX, &port)) {
+            return output_failure(NAME, EXIT_USAGE, "say a number from 0 to 65535",
+                                  "--port: %s: no such port", optarg);
+        }
+        dev->settings.port = (int)port;
+        return EXIT_DONE;
+    case 'a':
+        dev->settings.policy.audit = true;
+        return EXIT_DONE;
+    case 'u':
+        dev->settings.authenticates = true;
+        fault = dev_users_add(&dev->users, optarg);
+        return fault == NULL ? EXIT_DONE
+                             : output_failure(NAME, EXIT_USAGE, NULL, "--user: %s", fault);
+    case OPTION_AUDIT_READS:
+    case OPTION_SUBJECTS:
+        return record_policy_add(&dev->settings.policy, NAME, option, optarg);
+    default:
+        return EXIT_USAGE;
+    }
 }
 
 static int parse_options(struct dev *dev, int argc, char **argv)
 {
     static const struct option options[] = {{"port", required_argument, NULL, 'p'},
+                                            {"audit", no_argument, NULL, 'a'},
+                                            {"user", required_argument, NULL, 'u'},
+                                            POLICY_OPTIONS,
                                             OUTPUT_OPTIONS,
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) == 'p') {
-        char *end = NULL;
-        long port = strtol(optarg, &end, 10);
-        if (end == optarg || *end != 0 || port < 0 || port > UINT16_MAX) {
-            return output_failure(NAME, EXIT_USAGE, "say a number from 0 to 65535",
-                                  "--port: %s: no such port", optarg);
+    while ((option = options_next(argc, argv, options, print_help)) != -1) {
+        if (set_option(dev, option) != EXIT_DONE) {
+            return EXIT_USAGE;
         }
-        dev->port = (int)port;
     }
     if (optind < argc) {
         dev->command = argv + optind;
-        dev->port = dev->port == DEV_PORT_USUAL ? DEV_PORT_FREE : dev->port;
+        dev->settings.port =
+            dev->settings.port == DEV_PORT_USUAL ? DEV_PORT_FREE : dev->settings.port;
     }
-    return option == -1 ? GO_ON : EXIT_USAGE;
+    return GO_ON;
 }
 
 static void block_signals(struct dev *dev)
@@ -222,6 +256,7 @@ static int use_node(struct dev *dev)
         {"STRONGROOM_CACERT", node->ca},
         {"STRONGROOM_CERT", node->certificate},
         {"STRONGROOM_KEY", node->private_key},
+        {"STRONGROOM_DEV_DIR", node->dir},
         {"STRONGROOM_PROFILE", ""}, /* none, whichever is in use */
         {"STRONGROOM_USER", NULL},
         {"STRONGROOM_PASSWORD", NULL},
@@ -238,20 +273,24 @@ static int use_node(struct dev *dev)
     if (code != GO_ON) {
         return code;
     }
+    struct sr_err err = {0};
+    if (dev_users_create(&dev->users, node, &err) != SR_OK) {
+        return output_failure(NAME, EXIT_FAILED, NULL, "cannot create the users: %s", err.text);
+    }
     return dev->command != NULL ? run_command(dev, variables) : serve(dev, variables);
 }
 
 int command_dev(int argc, char **argv)
 {
-    struct dev dev = {.port = DEV_PORT_USUAL, .began_ns = sr_clock_monotonic_ns()};
+    struct dev dev = {.settings.port = DEV_PORT_USUAL, .began_ns = sr_clock_monotonic_ns()};
     struct sr_err err = {0};
     int code = parse_options(&dev, argc, argv);
     if (code != GO_ON) {
         return code;
     }
     block_signals(&dev);
-    code =
-        dev_node_open(&dev.node, dev.port, &err) == SR_OK ? use_node(&dev) : report_no_start(&err);
+    code = dev_node_open(&dev.node, &dev.settings, &err) == SR_OK ? use_node(&dev)
+                                                                  : report_no_start(&err);
     dev_node_close(&dev.node);
     return code;
 }

@@ -23,6 +23,8 @@
 #include "base/tree.h"
 #include "client/cli/certificate.h"
 #include "client/lib/strongroom.h"
+#include "proto/audit.pb-c.h"
+#include "proto/erasure.pb-c.h"
 #include "proto/level.h"
 #include "proto/strongroom.pb-c.h"
 
@@ -153,6 +155,21 @@ static int make_dir(struct dev_node *node, struct sr_err *err)
     return SR_OK;
 }
 
+int dev_node_certify(const struct dev_node *node, const char *name, struct sr_err *err)
+{
+    char ca_key[DEV_PATH_BYTES];
+    char certificate[DEV_PATH_BYTES];
+    char key[DEV_PATH_BYTES];
+    const struct sr_certificate_request client = {.kind = SR_CERTIFICATE_CLIENT,
+                                                  .common_name = name,
+                                                  .days = CERTIFICATE_DAYS,
+                                                  .ca_certificate = node->ca,
+                                                  .ca_key = path_of(node, "ca.key", ca_key)};
+    snprintf(certificate, sizeof(certificate), "%s/%.63s.crt", node->dir, name);
+    snprintf(key, sizeof(key), "%s/%.63s.key", node->dir, name);
+    return sr_certificate_make(&client, certificate, key, err);
+}
+
 static int write_certificates(struct dev_node *node, struct sr_err *err)
 {
     char ca_key[DEV_PATH_BYTES];
@@ -160,11 +177,6 @@ static int write_certificates(struct dev_node *node, struct sr_err *err)
     char key[DEV_PATH_BYTES];
     const struct sr_certificate_request ca = {
         .kind = SR_CERTIFICATE_CA, .common_name = "Strongroom dev CA", .days = CERTIFICATE_DAYS};
-    const struct sr_certificate_request client = {.kind = SR_CERTIFICATE_CLIENT,
-                                                  .common_name = "root",
-                                                  .days = CERTIFICATE_DAYS,
-                                                  .ca_certificate = node->ca,
-                                                  .ca_key = ca_key};
     const struct sr_certificate_request server = {.kind = SR_CERTIFICATE_NODE,
                                                   .common_name = "dev",
                                                   .days = CERTIFICATE_DAYS,
@@ -177,8 +189,9 @@ static int write_certificates(struct dev_node *node, struct sr_err *err)
     int status = sr_certificate_make(&ca, path_of(node, "ca.crt", node->ca),
                                      path_of(node, "ca.key", ca_key), err);
     if (status == SR_OK) {
-        status = sr_certificate_make(&client, path_of(node, "root.crt", node->certificate),
-                                     path_of(node, "root.key", node->private_key), err);
+        path_of(node, "root.crt", node->certificate);
+        path_of(node, "root.key", node->private_key);
+        status = dev_node_certify(node, "root", err);
     }
     if (status == SR_OK) {
         status = sr_certificate_make(&server, path_of(node, "dev.crt", certificate),
@@ -232,6 +245,8 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
         (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
         node->ports[DEV_ADMIN]);
     sr_buf_close(&dir);
+    record_policy_print(&node->settings->policy, file);
+    fputs(node->settings->authenticates ? "login: {required: true}\n" : "", file);
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
 
@@ -266,12 +281,13 @@ static int start(struct dev_node *node, const char *program, struct sr_err *err)
     return SR_OK;
 }
 
-int dev_node_open(struct dev_node *node, int port, struct sr_err *err)
+int dev_node_open(struct dev_node *node, const struct dev_settings *settings, struct sr_err *err)
 {
     char program[DEV_PATH_BYTES];
-    *node = (struct dev_node){.in_use = -1};
-    if (find_program(program, err) || make_dir(node, err) || reserve_ports(node, port, err) ||
-        write_certificates(node, err) || write_master_key(node, err)) {
+    *node = (struct dev_node){.settings = settings, .in_use = -1};
+    if (find_program(program, err) || make_dir(node, err) ||
+        reserve_ports(node, settings->port, err) || write_certificates(node, err) ||
+        write_master_key(node, err)) {
         return err->status;
     }
     return start(node, program, err);
@@ -288,22 +304,58 @@ static bool says_ready(struct strongroom_bytes packed)
     return is_ready;
 }
 
-/* Each try has a new client. An old one would back off from a port that was closed. */
-bool dev_node_is_ready(const struct dev_node *node)
+static bool says_auditing(struct strongroom_bytes packed)
+{
+    Strongroom__V1__AuditStatusResponse *status = strongroom__v1__audit_status_response__unpack(
+        NULL, packed.size, (const uint8_t *)packed.data);
+    bool is_on = status != NULL && status->policy != NULL && status->policy->enabled;
+    strongroom__v1__audit_status_response__free_unpacked(status, NULL);
+    return is_on;
+}
+
+static bool has_patterns(struct strongroom_bytes packed)
+{
+    Strongroom__V1__ErasureStatusResponse *status = strongroom__v1__erasure_status_response__unpack(
+        NULL, packed.size, (const uint8_t *)packed.data);
+    bool has = status != NULL && status->record != NULL && status->record->n_patterns > 0;
+    strongroom__v1__erasure_status_response__free_unpacked(status, NULL);
+    return has;
+}
+
+/* Call @method once without arguments, and pass its response to @check. */
+static bool confirms(struct strongroom *client, const char *method,
+                     bool (*check)(struct strongroom_bytes packed))
+{
+    const struct strongroom_options once = {.timeout_ms = 1000, .flags = STRONGROOM_FAIL_FAST};
+    const struct strongroom_result *result = NULL;
+    bool is_confirmed =
+        strongroom_call(client, method, strongroom_text(""), &once, &result) == STRONGROOM_OK &&
+        check(result->packed);
+    strongroom_result_free(result);
+    return is_confirmed;
+}
+
+struct strongroom *dev_node_connect(const struct dev_node *node)
 {
     const struct strongroom_config config = {.endpoints = node->endpoint,
                                              .ca = node->ca,
                                              .certificate = node->certificate,
                                              .private_key = node->private_key,
                                              .only_endpoints = true};
-    const struct strongroom_options once = {.timeout_ms = 1000, .flags = STRONGROOM_FAIL_FAST};
     struct strongroom *client = NULL;
-    const struct strongroom_result *result = NULL;
-    bool is_ready = strongroom_open(&config, &client, NULL) == STRONGROOM_OK &&
-                    strongroom_call(client, "/strongroom.v1.Cluster/MemberStatus",
-                                    strongroom_text(""), &once, &result) == STRONGROOM_OK &&
-                    says_ready(result->packed);
-    strongroom_result_free(result);
+    return strongroom_open(&config, &client, NULL) == STRONGROOM_OK ? client : NULL;
+}
+
+/* Each try has a new client. An old one would back off from a port that was closed. */
+bool dev_node_is_ready(const struct dev_node *node)
+{
+    const struct record_policy *policy = &node->settings->policy;
+    struct strongroom *client = dev_node_connect(node);
+    bool is_ready =
+        client != NULL && confirms(client, "/strongroom.v1.Cluster/MemberStatus", says_ready) &&
+        (!policy->audit || confirms(client, "/strongroom.v1.Audit/Status", says_auditing)) &&
+        (policy->subjects.count == 0 ||
+         confirms(client, "/strongroom.v1.Erasure/Status", has_patterns));
     strongroom_close(client);
     return is_ready;
 }

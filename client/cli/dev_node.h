@@ -10,14 +10,23 @@
 #include <sys/types.h>
 
 #include "base/err.h"
+#include "client/cli/record_policy.h"
+#include "client/lib/strongroom.h"
 
-#define DEV_PATH_BYTES (PATH_MAX + 32)
+#define DEV_PATH_BYTES (PATH_MAX + 80)
 #define DEV_PORT_FREE  0
 #define DEV_PORT_USUAL (-1) /* 2379, or a free one if that is taken */
 
 enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_PORT_COUNT };
 
+struct dev_settings {
+    int port; /* for clients */
+    bool authenticates;
+    struct record_policy policy;
+};
+
 struct dev_node {
+    const struct dev_settings *settings;
     char dir[PATH_MAX];
     char endpoint[32];
     char ca[DEV_PATH_BYTES]; /* these three are for a client, whose name is root */
@@ -30,9 +39,15 @@ struct dev_node {
     int in_use;
 };
 
-/* Start a node for clients on @port, and do not wait for it. The process must have one thread. Call
- * dev_node_close also after a failure. SR_NOT_FOUND: strongroomd. SR_NETWORK, SR_IO, SR_CRYPTO. */
-int dev_node_open(struct dev_node *node, int port, struct sr_err *err);
+/* Start a node with @settings, which must outlive it, and do not wait for it. The process must have
+ * one thread. Call dev_node_close also after a failure. SR_NOT_FOUND: strongroomd. SR_NETWORK,
+ * SR_IO, SR_CRYPTO. */
+int dev_node_open(struct dev_node *node, const struct dev_settings *settings, struct sr_err *err);
+/* Write a client certificate for @name to NAME.crt and NAME.key in the node's directory. Errors as
+ * sr_certificate_make. */
+int dev_node_certify(const struct dev_node *node, const char *name, struct sr_err *err);
+/* A new client with the certificate of root, which the caller closes. NULL: it cannot be opened. */
+struct strongroom *dev_node_connect(const struct dev_node *node);
 /* Whether it serves all calls by now. This waits for a second at most. */
 bool dev_node_is_ready(const struct dev_node *node);
 /* Whether it has ended by itself. */

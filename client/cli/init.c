@@ -11,16 +11,20 @@
 #include "client/cli/init_files.h"
 #include "client/cli/options.h"
 #include "client/cli/output.h"
+#include "client/cli/text.h"
 #include "proto/member.h"
 
 #define COMMAND "strongroom init"
+#define DAY_MS  UINT64_C(86400000)
 #define LABEL   "abcdefghijklmnopqrstuvwxyz0123456789-"
 
 static void print_help(void)
 {
     fputs("usage: strongroom init --name NAME --node NAME,ZONE,HOST... --out DIR [OPTION]...\n\n"
           "Writes DIR/NODE, the content of /etc/strongroom, for each machine of a new cluster.\n"
-          "DIR/operator stays with you. Prints the commands that start the cluster.\n\n"
+          "DIR/operator stays with you. Prints the commands that start the cluster.\n"
+          "Authentication, password rules and the audit log are always on. The certificate\n"
+          "DIR/operator/root.crt is the administrator.\n\n"
           "  --name NAME          the name of the cluster\n"
           "  --node NAME,ZONE,HOST\n"
           "                       3 to 5 machines; HOST is a DNS name or an IP address\n"
@@ -29,7 +33,12 @@ static void print_help(void)
           "  --backup URL         back up to s3://BUCKET/PREFIX or file:///DIRECTORY\n"
           "  --region NAME        the region of that target\n"
           "  --endpoint URL       its server, if that is not AWS\n"
-          "  --credentials FILE   as ~/.aws/credentials; each node gets the default profile\n"
+          "  --credentials FILE   as ~/.aws/credentials; each node gets the default "
+          "profile\n" POLICY_HELP
+          "  --audit-days N       keep audit entries for N days (default: six years)\n"
+          "  --history-days N     keep old revisions for N days, up to 365 (default: forever)\n"
+          "  --ca-cert FILE       issue the certificates with this existing CA\n"
+          "  --ca-key FILE        its private key, which is not copied\n"
           "  --out DIR            a directory that does not exist yet\n" OUTPUT_HELP,
           stdout);
 }
@@ -83,6 +92,41 @@ static void warn_of_risks(const struct plan *plan)
     if (plan->backup == NULL) {
         fputs("warning: without --backup, nothing is backed up\n", stderr);
     }
+    if (plan->ca_key != NULL) {
+        fputs("warning: this CA can issue certificates that pass for root or for a node: "
+              "use one that issues only for this cluster\n",
+              stderr);
+    }
+}
+
+/* Print the protections that are still off, and return their names. */
+static json_t *report_protections(const struct plan *plan)
+{
+    const struct {
+        bool is_on;
+        const char *name, *effect, *option;
+    } rows[] = {
+        {plan->backup != NULL, "backups", "nothing survives the loss of all nodes", "--backup"},
+        {plan->policy.reads.count > 0, "audited reads", "the audit log records no reads",
+         "--audit-reads"},
+        {plan->policy.subjects.count > 0, "subjects", "no person can be erased from backups",
+         "--subjects"},
+        {plan->history_ms > 0, "history retention", "old revisions are kept forever",
+         "--history-days"},
+    };
+    json_t *off = json_array();
+    if (!output_is_json()) {
+        puts("# On: encryption, authentication (administrator: root), password rules, audit log.");
+    }
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        if (!rows[i].is_on) {
+            json_array_append_new(off, json_string(rows[i].name));
+        }
+        if (!rows[i].is_on && !output_is_json()) {
+            printf("# Off: %s (%s): %s.\n", rows[i].name, rows[i].option, rows[i].effect);
+        }
+    }
+    return off;
 }
 
 static void print_commands(const struct plan *plan)
@@ -103,8 +147,14 @@ static void print_commands(const struct plan *plan)
     for (size_t i = 0; !output_is_json() && i < json_array_size(lines); i++) {
         puts(json_string_value(json_array_get(lines, i)));
     }
-    output_result(json_pack("{ssso}", "directory", out, "commands", lines),
-                  "# Run these commands. Keep %s/operator safe, and off the nodes.\n", out);
+    if (!output_is_json()) {
+        printf("# Run these commands. Keep %s/operator safe, and off the nodes.\n", out);
+    }
+    json_t *off = report_protections(plan);
+    output_result(json_pack("{sssoso}", "directory", out, "commands", lines, "off", off),
+                  "# Status page: ssh -N -L " PAGE_PORT ":127.0.0.1:" PAGE_PORT
+                  " root@%s, then open http://127.0.0.1:" PAGE_PORT "/\n",
+                  plan->nodes[0].host);
 }
 
 static bool ask(const char *question, char line[LINE_MAX])
@@ -136,6 +186,55 @@ static void ask_missing(struct plan *plan)
     }
 }
 
+static int set_days(const char *option, int64_t most, uint64_t *ret_ms)
+{
+    int64_t days = 0;
+    if (!text_to_number(optarg, 1, most, &days)) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL, "%s takes a number from 1 to %d", option,
+                              (int)most);
+    }
+    *ret_ms = (uint64_t)days * DAY_MS;
+    return EXIT_DONE;
+}
+
+static int set_option(struct plan *plan, int option)
+{
+    const struct {
+        int option;
+        const char **field;
+    } texts[] = {{'c', &plan->name},        {'d', &plan->out},
+                 {'s', &plan->service},     {'b', &plan->backup},
+                 {'r', &plan->region},      {'e', &plan->endpoint},
+                 {'k', &plan->credentials}, {'C', &plan->ca_certificate},
+                 {'K', &plan->ca_key}};
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        if (texts[i].option == option) {
+            *texts[i].field = optarg;
+            return EXIT_DONE;
+        }
+    }
+    const char *fault = NULL;
+    switch (option) {
+    case '6':
+        plan->ipv6 = true;
+        return EXIT_DONE;
+    case 'n':
+        fault = add_node(plan, optarg);
+        return fault == NULL
+                   ? EXIT_DONE
+                   : output_failure(COMMAND, EXIT_USAGE, NULL, "--node %s: %s", optarg, fault);
+    case 'A':
+        return set_days("--audit-days", 36500, &plan->policy.audit_retention_ms);
+    case 'H':
+        return set_days("--history-days", 365, &plan->history_ms);
+    case OPTION_AUDIT_READS:
+    case OPTION_SUBJECTS:
+        return record_policy_add(&plan->policy, COMMAND, option, optarg);
+    default:
+        return EXIT_USAGE;
+    }
+}
+
 static int parse_options(int argc, char **argv, struct plan *plan)
 {
     static const struct option options[] = {{"name", required_argument, NULL, 'c'},
@@ -147,35 +246,22 @@ static int parse_options(int argc, char **argv, struct plan *plan)
                                             {"region", required_argument, NULL, 'r'},
                                             {"endpoint", required_argument, NULL, 'e'},
                                             {"credentials", required_argument, NULL, 'k'},
+                                            {"ca-cert", required_argument, NULL, 'C'},
+                                            {"ca-key", required_argument, NULL, 'K'},
+                                            {"audit-days", required_argument, NULL, 'A'},
+                                            {"history-days", required_argument, NULL, 'H'},
+                                            POLICY_OPTIONS,
                                             {"help", no_argument, NULL, 'h'},
                                             OUTPUT_OPTIONS,
                                             {0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == 'c') {
-            plan->name = optarg;
-        } else if (option == 'd') {
-            plan->out = optarg;
-        } else if (option == 's') {
-            plan->service = optarg;
-        } else if (option == '6') {
-            plan->ipv6 = true;
-        } else if (option == 'b') {
-            plan->backup = optarg;
-        } else if (option == 'r') {
-            plan->region = optarg;
-        } else if (option == 'e') {
-            plan->endpoint = optarg;
-        } else if (option == 'k') {
-            plan->credentials = optarg;
-        } else if (option == 'n') {
-            const char *fault = add_node(plan, optarg);
-            if (fault != NULL) {
-                return output_failure(COMMAND, EXIT_USAGE, NULL, "--node %s: %s", optarg, fault);
-            }
-        } else {
+        if (set_option(plan, option) != EXIT_DONE) {
             return EXIT_USAGE;
         }
+    }
+    if ((plan->ca_certificate == NULL) != (plan->ca_key == NULL)) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL, "--ca-cert and --ca-key need each other");
     }
     if (plan->service != NULL &&
         (*plan->service == 0 || plan->service[strspn(plan->service, "." LABEL)] != 0)) {
@@ -190,7 +276,7 @@ static int parse_options(int argc, char **argv, struct plan *plan)
 
 int command_init(int argc, char **argv)
 {
-    struct plan plan = {.name = ""};
+    struct plan plan = {.name = "", .policy.audit = true};
     if (parse_options(argc, argv, &plan) != EXIT_DONE) {
         return EXIT_USAGE;
     }

@@ -4,6 +4,7 @@
  */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -24,6 +25,11 @@
 
 struct path {
     char text[128];
+};
+
+struct ca {
+    const char *certificate;
+    char key[PATH_MAX];
 };
 
 static const char installer[] =
@@ -56,19 +62,19 @@ static bool succeeded(int result, const char *path, struct sr_err *err)
     return result == 0 || sr_err_errno(err, SR_IO, errno, "%s", path) == SR_OK;
 }
 
-/* Make @stem.crt and @stem.key. @ca is the stem of the signer, or "". A node has @hosts, up to a
- * NULL. */
-static bool certify(const char *stem, const char *name, const char *ca, const char *const *hosts,
-                    struct sr_err *err)
+/* Create @stem.crt and @stem.key, signed by @ca; without one they are a new CA. A node has @hosts,
+ * up to a NULL. */
+static bool certify(const char *stem, const char *name, const struct ca *ca,
+                    const char *const *hosts, struct sr_err *err)
 {
-    struct path certificate = join(ca, ".crt");
-    struct path key = join(ca, ".key");
-    struct sr_certificate_request request = {.kind =
-                                                 *ca ? SR_CERTIFICATE_CLIENT : SR_CERTIFICATE_CA,
-                                             .common_name = name,
-                                             .days = *ca ? LEAF_DAYS : CA_DAYS,
-                                             .ca_certificate = certificate.text,
-                                             .ca_key = key.text};
+    struct sr_certificate_request request = {
+        .kind = SR_CERTIFICATE_CA, .common_name = name, .days = CA_DAYS};
+    if (ca != NULL) {
+        request.kind = SR_CERTIFICATE_CLIENT;
+        request.days = LEAF_DAYS;
+        request.ca_certificate = ca->certificate;
+        request.ca_key = ca->key;
+    }
     if (hosts != NULL) {
         request.kind = SR_CERTIFICATE_NODE;
         request.dns_names[request.dns_count++] = name;
@@ -132,8 +138,14 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
                 ports[i], plan->ipv6 ? "[::]" : "0.0.0.0", 2379 + i,
                 i == 2 ? "monitoring-ca" : "ca");
     }
-    fputs("audit:\n  enabled: true\n  reads: [] # prefixes of the keys whose reads are recorded\n",
+    fputs("  loopback_listen: 127.0.0.1:" PAGE_PORT " # the status page, for ssh -L\n"
+          "login:\n  required: true\n  password_length: " PASSWORD_LENGTH
+          "\n  password_classes: " PASSWORD_CLASSES "\n",
           out);
+    record_policy_print(&plan->policy, out);
+    if (plan->history_ms > 0) {
+        fprintf(out, "storage:\n  keep_history_ms: %" PRIu64 "\n", plan->history_ms);
+    }
     if (plan->backup != NULL) {
         fputs("offsite:\n  recovery_keys: [" ETC "recovery.pub]\n  targets:\n    - name: backup\n",
               out);
@@ -145,7 +157,7 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
     struct path path = join(name, "/strongroom.yaml");
     bool fits = !ferror(out);
     if (fclose(out) != 0 || !fits) {
-        return sr_err_set(err, SR_LIMIT, "--backup, --region or --endpoint is too long") == SR_OK;
+        return sr_err_set(err, SR_LIMIT, "the options are too long") == SR_OK;
     }
     return sr_newfile_write(path.text, 0644, text, strlen(text), err) == SR_OK &&
            is_valid(path.text, err);
@@ -175,7 +187,8 @@ static bool write_credentials(const struct plan *plan, struct sr_err *err)
     return status == SR_OK;
 }
 
-static bool write_node(const struct plan *plan, const struct machine *node, struct sr_err *err)
+static bool write_node(const struct plan *plan, const struct machine *node, const struct ca *ca,
+                       struct sr_err *err)
 {
     const char *name = node->name;
     const char *const hosts[] = {node->host, plan->service, NULL};
@@ -188,26 +201,42 @@ static bool write_node(const struct plan *plan, const struct machine *node, stru
            (plan->credentials == NULL ||
             succeeded(link("backup.credentials", join(name, "/backup.credentials").text), name,
                       err)) &&
-           certify(join(name, "/tls/node").text, name, "operator/ca", hosts, err) &&
+           certify(join(name, "/tls/node").text, name, ca, hosts, err) &&
            keygen_master(join(name, "/master.key").text, err) == SR_OK &&
            write_configuration(plan, name, err);
 }
 
+/* Copy the certificate of an existing CA. Its key stays where it is: @ca gets its absolute path. */
+static bool import_ca(const struct plan *plan, struct ca *ca, struct sr_err *err)
+{
+    struct sr_certificate_request request = {.ca_certificate = plan->ca_certificate,
+                                             .ca_key = plan->ca_key};
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), "%s/%s", plan->out, ca->certificate);
+    return sr_certificate_copy_ca(&request, path, err) == SR_OK &&
+           succeeded(realpath(plan->ca_key, ca->key) == NULL, plan->ca_key, err);
+}
+
 static bool write_all(const struct plan *plan, struct sr_err *err)
 {
-    bool ok =
-        (plan->credentials == NULL || write_credentials(plan, err)) &&
-        succeeded(chdir(plan->out), plan->out, err) &&
-        succeeded(mkdir("operator", 0700), plan->out, err) &&
-        succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
-        certify("operator/ca", "Strongroom CA", "", NULL, err) &&
-        certify("operator/root", "root", "operator/ca", NULL, err) &&
-        certify("operator/monitoring/ca", "Strongroom monitoring CA", "", NULL, err) &&
-        certify("operator/monitoring/client", "monitoring", "operator/monitoring/ca", NULL, err) &&
-        keygen_recovery("operator/recovery.key", "operator/recovery.pub", err) == SR_OK &&
-        sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
+    static const struct ca monitoring = {"operator/monitoring/ca.crt",
+                                         "operator/monitoring/ca.key"};
+    struct ca ca = {"operator/ca.crt", "operator/ca.key"};
+    char directory[PATH_MAX];
+    snprintf(directory, sizeof(directory), "%s/operator", plan->out);
+    bool ok = succeeded(mkdir(directory, 0700), plan->out, err) &&
+              (plan->credentials == NULL || write_credentials(plan, err)) &&
+              (plan->ca_key == NULL || import_ca(plan, &ca, err)) &&
+              succeeded(chdir(plan->out), plan->out, err) &&
+              succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
+              (plan->ca_key != NULL || certify("operator/ca", "Strongroom CA", NULL, NULL, err)) &&
+              certify("operator/root", "root", &ca, NULL, err) &&
+              certify("operator/monitoring/ca", "Strongroom monitoring CA", NULL, NULL, err) &&
+              certify("operator/monitoring/client", "monitoring", &monitoring, NULL, err) &&
+              keygen_recovery("operator/recovery.key", "operator/recovery.pub", err) == SR_OK &&
+              sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
     for (size_t i = 0; ok && i < plan->count; i++) {
-        ok = write_node(plan, &plan->nodes[i], err);
+        ok = write_node(plan, &plan->nodes[i], &ca, err);
     }
     return ok;
 }

@@ -9,8 +9,12 @@
 #include <stddef.h>
 
 #include "base/err.h"
+#include "client/cli/record_policy.h"
 
-#define NODES_MAX 5
+#define NODES_MAX        5
+#define PASSWORD_LENGTH  "12"
+#define PASSWORD_CLASSES "3"
+#define PAGE_PORT        "2382" /* of admin.loopback_listen */
 
 struct machine {
     char name[64], zone[64], host[254];
@@ -23,6 +27,9 @@ struct plan {
     bool ipv6;
     const char *service;                                  /* a DNS name for all nodes, or NULL */
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
+    const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
+    struct record_policy policy;
+    uint64_t history_ms; /* 0: history is kept forever */
 };
 
 /* Make the directory `out` of @plan, change into it, and fill it. A failure removes what was made.

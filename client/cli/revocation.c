@@ -82,7 +82,7 @@ static bool sign_list(X509_CRL *list, const struct issuer *issuer, long number, 
                 X509_CRL_set1_nextUpdate(list, end) == 1 &&
                 X509_CRL_add_ext(list, key_id, -1) == 1 &&
                 X509_CRL_add1_ext_i2d(list, NID_crl_number, serial, 0, 0) == 1 &&
-                X509_CRL_sign(list, issuer->key, EVP_sha256()) > 0;
+                X509_CRL_sign(list, issuer->key, issuer_digest(issuer->key)) > 0;
     X509_EXTENSION_free(key_id);
     ASN1_INTEGER_free(serial);
     ASN1_TIME_free(now);

@@ -34,8 +34,8 @@ static void print_help(void)
           stdout);
 }
 
-/* Make @end the first key after all that begin with @prefix. A zero byte stands for no end. */
-static void find_end(struct strongroom_bytes prefix, struct sr_buf *end)
+/* A zero byte stands for no end. */
+void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end)
 {
     while (prefix.size > 0 && (uint8_t)prefix.data[prefix.size - 1] == 0xff) {
         prefix.size--;
@@ -54,7 +54,7 @@ static Authpb__Permission name_keys(const struct invocation *call, struct sr_buf
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
     char *key = call->words[call->word_count - 1];
     if (call->options.flags != 0) {
-        find_end(strongroom_text(call->options.flags & STRONGROOM_PREFIX ? key : ""), end);
+        auth_prefix_end(strongroom_text(call->options.flags & STRONGROOM_PREFIX ? key : ""), end);
     } else {
         sr_buf_append(end, call->options.end.data, call->options.end.size);
     }
@@ -112,7 +112,7 @@ const char *auth_kind_of_range(const Authpb__Permission *permission)
     struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
     ProtobufCBinaryData end = permission->range_end;
     struct sr_buf after = {0};
-    find_end(key, &after);
+    auth_prefix_end(key, &after);
     bool is_prefix = sr_bytes_equal((struct sr_bytes){after.data, after.size},
                                     (struct sr_bytes){end.data, end.len});
     sr_buf_close(&after);

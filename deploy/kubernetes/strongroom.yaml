@@ -63,6 +63,7 @@ data:
   n1.yaml: |
     admin:
       listen: 0.0.0.0:2381
+      loopback_listen: 127.0.0.1:2382
       open_probes: true
       tls:
         ca: /etc/strongroom/monitoring-ca.crt
@@ -98,6 +99,10 @@ data:
       name: records
     data_dir: /var/lib/strongroom/data
     kek_file: /etc/strongroom/master.key
+    login:
+      password_classes: 3
+      password_length: 12
+      required: true
     name: n1
     peer:
       listen: 0.0.0.0:2380
@@ -108,6 +113,7 @@ data:
   n2.yaml: |
     admin:
       listen: 0.0.0.0:2381
+      loopback_listen: 127.0.0.1:2382
       open_probes: true
       tls:
         ca: /etc/strongroom/monitoring-ca.crt
@@ -143,6 +149,10 @@ data:
       name: records
     data_dir: /var/lib/strongroom/data
     kek_file: /etc/strongroom/master.key
+    login:
+      password_classes: 3
+      password_length: 12
+      required: true
     name: n2
     peer:
       listen: 0.0.0.0:2380
@@ -153,6 +163,7 @@ data:
   n3.yaml: |
     admin:
       listen: 0.0.0.0:2381
+      loopback_listen: 127.0.0.1:2382
       open_probes: true
       tls:
         ca: /etc/strongroom/monitoring-ca.crt
@@ -188,6 +199,10 @@ data:
       name: records
     data_dir: /var/lib/strongroom/data
     kek_file: /etc/strongroom/master.key
+    login:
+      password_classes: 3
+      password_length: 12
+      required: true
     name: n3
     peer:
       listen: 0.0.0.0:2380

@@ -25,6 +25,8 @@
 
 #define CONNECTION_TIMEOUT_S 10
 #define CONNECTION_BYTES_MAX (32 * 1024)
+#define CONNECTIONS          64
+#define LOOPBACK_CONNECTIONS 16
 #define HTML                 "text/html; charset=utf-8"
 #define JSON                 "application/json"
 #define PLAIN                "text/plain; charset=utf-8"
@@ -37,6 +39,7 @@ struct sr_admin {
     struct sr_admin_tls tls;
     struct sr_admin_history history;
     char policy[SR_HOME_POLICY_BYTES];
+    struct sr_admin *loopback; /* the server for loopback_listen, or NULL */
 };
 
 /* ---- Pages ---- */
@@ -62,22 +65,6 @@ static unsigned livez_page(const struct sr_admin *admin, struct MHD_Connection *
     return sr_health_livez(&health, is_verbose(connection), page);
 }
 
-/* Warnings about certificates that end soon. */
-static void put_certificates(const struct sr_admin *admin, struct sr_buf *page)
-{
-    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
-    const struct sr_certificates *certificates = admin->options.certificates;
-    size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
-    char text[SR_CERTIFICATE_WARNING_BYTES];
-    for (size_t i = 0; i < count; i++) {
-        if (sr_certificate_warning(&ends[i], text)) {
-            sr_buf_append(page, "[!]", 3);
-            sr_buf_append(page, text, strlen(text));
-            sr_buf_append(page, "\n", 1);
-        }
-    }
-}
-
 static unsigned readyz_page(const struct sr_admin *admin, struct MHD_Connection *connection,
                             struct sr_buf *page)
 {
@@ -87,7 +74,7 @@ static unsigned readyz_page(const struct sr_admin *admin, struct MHD_Connection 
         has_query(connection, "voter", "true") && !sr_admin_is_current_voter(&admin->options);
     unsigned status = sr_health_readyz(&health, is_verbose(connection), page);
     if (is_verbose(connection)) {
-        put_certificates(admin, page);
+        sr_admin_certificate_warnings(&admin->options, page);
     }
     return status;
 }
@@ -330,13 +317,19 @@ static void stop_daemon(struct sr_admin *admin)
     }
 }
 
-static int read_tls(const struct sr_tls_files *files, struct sr_admin_tls *ret, struct sr_err *err)
+/* Serve on @address, with @tls or plain HTTP. Close @admin also after a failure. */
+static int open_server(struct sr_admin *admin, const char *address, const struct sr_tls_files *tls,
+                       size_t connections, struct sr_err *err)
 {
-    struct sr_tls_bundle *bundle = files->port == NULL ? NULL : sr_tls_port_get(files->port);
-    int status = bundle != NULL ? SR_OK : sr_tls_bundle_load(files, &bundle, err);
-    status = status == SR_OK ? sr_admin_tls_open(bundle, ret, err) : status;
-    sr_tls_bundle_free(bundle);
-    return status;
+    admin->options.listen = address;
+    admin->options.tls = NULL; /* not ours to keep */
+    sr_home_policy(admin->policy);
+    admin->has_tls = tls != NULL;
+    int status = tls == NULL ? SR_OK : sr_admin_tls_read(tls, &admin->tls, err);
+    if (status == SR_OK) {
+        status = sr_visitors_listen(address, connections, &admin->visitors, err);
+    }
+    return status == SR_OK ? start_daemon(admin, err) : status;
 }
 
 int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret,
@@ -344,15 +337,12 @@ int sr_admin_start(const struct sr_admin_options *options, struct sr_admin **ret
 {
     struct sr_admin *admin = sr_zalloc(sizeof(*admin));
     admin->options = *options;
-    admin->options.tls = NULL; /* not ours to keep: it is read below */
-    sr_home_policy(admin->policy);
-    admin->has_tls = options->tls != NULL;
-    int status = options->tls == NULL ? SR_OK : read_tls(options->tls, &admin->tls, err);
-    if (status == SR_OK) {
-        status = sr_visitors_listen(options->listen, &admin->visitors, err);
-    }
-    if (status == SR_OK) {
-        status = start_daemon(admin, err);
+    int status = open_server(admin, options->listen, options->tls, CONNECTIONS, err);
+    if (status == SR_OK && options->loopback_listen != NULL) {
+        admin->loopback = sr_zalloc(sizeof(*admin));
+        admin->loopback->options = *options;
+        status =
+            open_server(admin->loopback, options->loopback_listen, NULL, LOOPBACK_CONNECTIONS, err);
     }
     if (status != SR_OK) {
         sr_admin_stop(admin);
@@ -387,6 +377,7 @@ void sr_admin_stop(struct sr_admin *admin)
     if (admin == NULL) {
         return;
     }
+    sr_admin_stop(admin->loopback);
     stop_daemon(admin);
     sr_visitors_free(admin->visitors);
     sr_admin_tls_close(&admin->tls);

@@ -53,6 +53,16 @@ int sr_admin_tls_open(struct sr_tls_bundle *bundle, struct sr_admin_tls *ret, st
     return SR_OK;
 }
 
+int sr_admin_tls_read(const struct sr_tls_files *files, struct sr_admin_tls *ret,
+                      struct sr_err *err)
+{
+    struct sr_tls_bundle *bundle = files->port == NULL ? NULL : sr_tls_port_get(files->port);
+    int status = bundle != NULL ? SR_OK : sr_tls_bundle_load(files, &bundle, err);
+    status = status == SR_OK ? sr_admin_tls_open(bundle, ret, err) : status;
+    sr_tls_bundle_free(bundle);
+    return status;
+}
+
 void sr_admin_tls_close(struct sr_admin_tls *tls)
 {
     if (tls->bundle != NULL) {

@@ -26,6 +26,9 @@ struct sr_admin_tls {
 
 /* Takes a reference to @bundle. SR_INVALID: GnuTLS cannot use it. */
 int sr_admin_tls_open(struct sr_tls_bundle *bundle, struct sr_admin_tls *ret, struct sr_err *err);
+/* The same with the bundle that @files name; also the errors of sr_tls_bundle_load. */
+int sr_admin_tls_read(const struct sr_tls_files *files, struct sr_admin_tls *ret,
+                      struct sr_err *err);
 void sr_admin_tls_close(struct sr_admin_tls *tls);
 
 /* Before the handshake: ask for a client certificate. It fails without one, unless @is_optional. */

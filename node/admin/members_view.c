@@ -5,6 +5,8 @@
  */
 #include "node/admin/members_view.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "node/cluster/member_health.h"
 #include "proto/rpc.pb-c.h"
@@ -88,4 +90,19 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
                               .alarm_corrupt = overview.alarms_corrupt > 0,
                               .alarm_no_space = overview.alarms_no_space > 0,
                               .stopping = atomic_load(node->stopping)};
+}
+
+void sr_admin_certificate_warnings(const struct sr_admin_options *node, struct sr_buf *page)
+{
+    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
+    const struct sr_certificates *certificates = node->certificates;
+    size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
+    char text[SR_CERTIFICATE_WARNING_BYTES];
+    for (size_t i = 0; i < count; i++) {
+        if (sr_certificate_warning(&ends[i], text)) {
+            sr_buf_append(page, "[!]", 3);
+            sr_buf_append(page, text, strlen(text));
+            sr_buf_append(page, "\n", 1);
+        }
+    }
 }

@@ -36,5 +36,7 @@ bool sr_admin_is_current_voter(const struct sr_admin_options *node);
 /* The facts for the pages of probes. @err keeps the text of a failure of the store, to which the
  * result points. */
 struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_err *err);
+/* Append a line to @page for each certificate that expires soon. */
+void sr_admin_certificate_warnings(const struct sr_admin_options *node, struct sr_buf *page);
 
 #endif

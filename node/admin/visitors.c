@@ -22,7 +22,6 @@
 #include "node/net/guests.h"
 #include "node/net/listener.h"
 
-#define PLACES 64
 /* So few that a probe which sends its request at once is answered before it loses its place. */
 #define ACCEPTS_PER_TURN 8
 /* The deadline for a request, together with the answer to the one before. */
@@ -172,7 +171,8 @@ static void *serve_visitors(void *arg)
 
 /* ---- Up and down ---- */
 
-int sr_visitors_listen(const char *address, struct sr_visitors **ret, struct sr_err *err)
+int sr_visitors_listen(const char *address, size_t connections, struct sr_visitors **ret,
+                       struct sr_err *err)
 {
     int fd = -1;
     int status = sr_listen(address, false, &fd, err);
@@ -181,7 +181,7 @@ int sr_visitors_listen(const char *address, struct sr_visitors **ret, struct sr_
     }
     struct sr_visitors *visitors = sr_zalloc(sizeof(*visitors));
     visitors->listener = fd;
-    visitors->guests.places = PLACES;
+    visitors->guests.places = connections;
     visitors->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (visitors->wake < 0) {
         status = sr_err_errno(err, SR_NETWORK, errno, "create an event descriptor");

@@ -17,8 +17,9 @@
 
 struct sr_visitors;
 
-/* Listen on @address (host:port), without serving yet. */
-int sr_visitors_listen(const char *address, struct sr_visitors **ret, struct sr_err *err);
+/* Listen on @address (host:port), without serving yet. At most @connections stay open. */
+int sr_visitors_listen(const char *address, size_t connections, struct sr_visitors **ret,
+                       struct sr_err *err);
 /* The port in use. */
 unsigned sr_visitors_port(const struct sr_visitors *visitors);
 /* Start the thread, which runs @daemon until sr_visitors_stop. @daemon must have neither a thread

@@ -72,7 +72,7 @@ enum sr_api_error service_identify(struct sr_service *service, const struct sr_c
     const struct sr_access *access = service->access;
     strongroom__caller__init(ret);
     if (!sr_access_record(access)->enabled) {
-        return SR_API_NONE;
+        return service->context->login_rules.required ? SR_API_AUTH_PENDING : SR_API_NONE;
     }
     bool has_token = call->token[0] != 0;
     const char *name = has_token ? user_of_token(service, call->token) : call->actor;

@@ -303,7 +303,8 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
         return;
     }
     if (!sr_access_record(service->access)->enabled) {
-        sr_call_fail_api(call, SR_API_AUTH_NOT_ENABLED);
+        sr_call_fail_api(call, service->context->login_rules.required ? SR_API_AUTH_PENDING
+                                                                      : SR_API_AUTH_NOT_ENABLED);
         return;
     }
     if (!flush_failure(service)) {

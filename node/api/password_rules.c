@@ -41,6 +41,7 @@ static const char *const common_passwords[] = {
 Strongroom__LoginRules sr_login_rules_of(const struct sr_config *config)
 {
     Strongroom__LoginRules rules = STRONGROOM__LOGIN_RULES__INIT;
+    rules.required = config->login.required;
     rules.password_length = config->login.password_length;
     rules.password_classes = config->login.password_classes;
     rules.attempts_max = config->login.attempts_max;

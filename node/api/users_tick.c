@@ -5,6 +5,7 @@
  */
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
 #include "proto/command.h"
@@ -35,13 +36,23 @@ bool service_tell(struct sr_service *service, Strongroom__AuthChange *change)
     return true;
 }
 
-static void tell_rules(struct sr_service *service)
+/* Whether the leader should replicate its rules. With login.required they open the cluster to
+ * clients, so they wait for the audit log if that is configured. */
+static bool are_rules_due(struct sr_service *service)
 {
     const Strongroom__UsersRecord *record = sr_access_record(service->access);
+    const Strongroom__LoginRules *rules = &service->context->login_rules;
+    if (rules->required && !record->enabled) {
+        return !service->context->audit.enabled || service_audit_is_on(service);
+    }
+    return record->epoch > 0 && !sr_login_rules_equal(record->rules, rules);
+}
+
+static void tell_rules(struct sr_service *service)
+{
     struct sr_consensus_info info;
     sr_consensus_info(service->context->consensus, &info);
-    if (info.is_leader && record->epoch > 0 &&
-        !sr_login_rules_equal(record->rules, &service->context->login_rules)) {
+    if (info.is_leader && are_rules_due(service)) {
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
         change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_RULES;
         change.rules = service_unconst(&service->context->login_rules);

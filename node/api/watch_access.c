@@ -101,7 +101,7 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
     service_access_catch_up(service);
     enum sr_api_error error = service_permits(service, stream->stream.call, SR_RIGHT_READ,
                                               interval->begin, interval->end);
-    if (error == SR_API_INVALID_TOKEN && stream->was_admitted) {
+    if (error == SR_API_AUTH_PENDING || (error == SR_API_INVALID_TOKEN && stream->was_admitted)) {
         stream->denied = error;
         return WATCH_LATER;
     }

@@ -101,6 +101,7 @@ struct sr_config {
         char *listen;
         struct sr_config_tls *tls; /* NULL: plain HTTP, on a loopback address only */
         bool open_probes;
+        char *loopback_listen; /* a second listener, with plain HTTP; NULL: none */
     } admin;
     struct {
         uint64_t map_bytes;
@@ -119,6 +120,7 @@ struct sr_config {
         uint64_t scrub_interval_ms;      /* default a day */
     } storage;
     struct {
+        bool required;             /* authentication is always on (decision 0083) */
         unsigned password_length;  /* default 0: any password will do */
         unsigned password_classes; /* default 0 */
         unsigned attempts_max;     /* default 10; 0: nobody is locked out */

@@ -12,8 +12,8 @@
 static const char harmless[] =
     "@(*_ms|*_bytes|*_entries|*_revisions|*_max|*_min|*_days|*_per_second|*_file|*level|name|zone|"
     "data_dir|peer_address|client_urls|peers|preferred_zones|listen|certificate|ca|loops|format|"
-    "open_probes|*_uses|kek_credential|"
     "openssl_only|"
+    "open_probes|loopback_listen|required|*_uses|kek_credential|"
     "log_buffered|password_length|password_classes|times|drill|last|daily|monthly|yearly|region|"
     "regions_allowed|virtual_host|storage_class|acl|sse|lock|parts_parallel|attempts)";
 

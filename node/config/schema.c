@@ -132,6 +132,7 @@ static const cyaml_schema_field_t peer_fields[] = {
 
 static const cyaml_schema_field_t admin_fields[] = {
     CYAML_FIELD_STRING_PTR("listen", OPTIONAL, ADMIN, listen, 1, TEXT_MAX),
+    CYAML_FIELD_STRING_PTR("loopback_listen", OPTIONAL, ADMIN, loopback_listen, 1, TEXT_MAX),
     CYAML_FIELD_MAPPING_PTR("tls", OPTIONAL, ADMIN, tls, tls_fields),
     FIELD_BOOL(ADMIN, open_probes), CYAML_FIELD_END};
 
@@ -153,6 +154,7 @@ static const cyaml_schema_field_t storage_fields[] = {
     CYAML_FIELD_END};
 
 static const cyaml_schema_field_t login_fields[] = {
+    FIELD_BOOL(LOGIN, required),
     CYAML_FIELD_UINT("password_length", IF_GIVEN, LOGIN, password_length),
     CYAML_FIELD_UINT("password_classes", IF_GIVEN, LOGIN, password_classes),
     CYAML_FIELD_UINT("attempts_max", IF_GIVEN, LOGIN, attempts_max),

@@ -239,12 +239,28 @@ static int check_places(const struct sr_config_source *source, const struct sr_c
 
 /* ---- All of it ---- */
 
+static int check_loopback_listen(const struct sr_config_source *source, const char *address,
+                                 struct sr_err *err)
+{
+    static const char field[] = "admin.loopback_listen";
+    if (address == NULL) {
+        return SR_OK;
+    }
+    if (check_address(source, field, address, err) != SR_OK) {
+        return SR_INVALID;
+    }
+    return is_loopback(address)
+               ? SR_OK
+               : sr_config_refuse(source, err, field, "\"%s\" is not a loopback address", address);
+}
+
 static int check_ports(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err)
 {
     if (check_address(source, "client.listen", config->client.listen, err) ||
         check_address(source, "peer.listen", config->peer.listen, err) ||
         check_address(source, "admin.listen", config->admin.listen, err) ||
+        check_loopback_listen(source, config->admin.loopback_listen, err) ||
         check_tls(source, "client", &config->client.tls, err) ||
         check_tls(source, "peer", &config->peer.tls, err)) {
         return SR_INVALID;

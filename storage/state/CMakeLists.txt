@@ -5,6 +5,6 @@ strongroom_library(sr_state
         cluster_answer.c cluster_change.c cluster_check.c cluster_draft.c cluster_record.c
         compare.c entry.c execute.c feed.c key_ranges.c lease.c lease_access.c lease_read.c open.c
         parts.c range.c range_sort.c response.c revision.c sessions_change.c txn.c txn_path.c
-        txn_read.c users_change.c users_record.c
+        txn_read.c users_change.c users_lists.c users_record.c
         erasure_change.c erasure_record.c subject_answer.c subject_command.c
     LINK sr_mvcc sr_raftlog sr_proto)

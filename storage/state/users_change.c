@@ -11,62 +11,6 @@
 #include "proto/limits.h"
 #include "storage/state/users.h"
 
-/* ---- Lists ---- */
-
-void *sr_users_insert(struct sr_arena *arena, void *list, size_t count, size_t at, const void *item)
-{
-    const void **to = sr_arena_alloc(arena, (count + 1) * sizeof(void *));
-    void *const *from = list;
-    sr_check(to != NULL); /* the arena has room for many times what a record may take */
-    for (size_t i = 0; i < count; i++) {
-        to[i + (i >= at)] = from[i];
-    }
-    to[at] = item;
-    return to;
-}
-
-void sr_users_remove(void *list, size_t count, size_t at)
-{
-    void **items = list;
-    memmove(items + at, items + at + 1, (count - at - 1) * sizeof(void *));
-}
-
-size_t sr_users_find(const Strongroom__UsersRecord *record, const char *name, bool *ret_found)
-{
-    size_t from = 0;
-    size_t until = record->n_users;
-    while (from < until) {
-        size_t middle = from + (until - from) / 2;
-        if (strcmp(record->users[middle]->name, name) < 0) {
-            from = middle + 1;
-        } else {
-            until = middle;
-        }
-    }
-    *ret_found = from < record->n_users && strcmp(record->users[from]->name, name) == 0;
-    return from;
-}
-
-size_t sr_users_find_role(const Strongroom__UsersRecord *record, const char *name, bool *ret_found)
-{
-    size_t at = 0;
-    while (at < record->n_roles && strcmp(record->roles[at]->name, name) < 0) {
-        at++;
-    }
-    *ret_found = at < record->n_roles && strcmp(record->roles[at]->name, name) == 0;
-    return at;
-}
-
-size_t sr_users_find_name(char *const *names, size_t count, const char *name, bool *ret_found)
-{
-    size_t at = 0;
-    while (at < count && strcmp(names[at], name) < 0) {
-        at++;
-    }
-    *ret_found = at < count && strcmp(names[at], name) == 0;
-    return at;
-}
-
 static bool is_too_long(const char *name)
 {
     return strnlen(name, SR_USER_NAME_BYTES_MAX + 1) > SR_USER_NAME_BYTES_MAX;
@@ -340,7 +284,45 @@ bool sr_login_rules_equal(const Strongroom__LoginRules *a, const Strongroom__Log
     return a != NULL && b != NULL && a->password_length == b->password_length &&
            a->password_classes == b->password_classes && a->attempts_max == b->attempts_max &&
            a->lockout_ms == b->lockout_ms && a->token_idle_ms == b->token_idle_ms &&
-           a->token_age_ms == b->token_age_ms;
+           a->token_age_ms == b->token_age_ms && a->required == b->required;
+}
+
+/* Enable authentication, and first create the user root or grant it its role if necessary. A new
+ * root has no password yet, so only a certificate with that name is accepted for it. */
+static void enable_with_root(struct sr_arena *arena, Strongroom__UsersRecord *record)
+{
+    static char root[] = SR_ROOT;
+    Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant = ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    bool changed = false;
+    add.name = grant.user = grant.role = root;
+    (void)add_user(arena, record, &add, &changed); /* it may exist */
+    sr_check(grant_role(arena, record, &grant, &changed) == SR_API_NONE);
+    record->revision += changed;
+    record->enabled = true;
+}
+
+static enum sr_api_error set_rules(struct sr_arena *arena, Strongroom__UsersRecord *record,
+                                   Strongroom__LoginRules *rules, bool *ret_changed)
+{
+    *ret_changed = !sr_login_rules_equal(record->rules, rules);
+    record->rules = rules;
+    if (rules->required && !record->enabled) {
+        enable_with_root(arena, record);
+        *ret_changed = true;
+    }
+    record->revision -= *ret_changed; /* etcd has no such rules, and does not count them */
+    return SR_API_NONE;
+}
+
+static enum sr_api_error disable(Strongroom__UsersRecord *record, bool *ret_changed)
+{
+    if (record->rules != NULL && record->rules->required) {
+        return SR_API_AUTH_REQUIRED;
+    }
+    *ret_changed = record->enabled;
+    record->enabled = false;
+    return SR_API_NONE;
 }
 
 static enum sr_api_error change_one(struct sr_arena *arena, Strongroom__UsersRecord *record,
@@ -350,9 +332,7 @@ static enum sr_api_error change_one(struct sr_arena *arena, Strongroom__UsersRec
     case STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE:
         return enable(record, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE:
-        *ret_changed = record->enabled;
-        record->enabled = false;
-        return SR_API_NONE;
+        return disable(record, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_ADD:
         return add_user(arena, record, change->user_add, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE:
@@ -372,10 +352,7 @@ static enum sr_api_error change_one(struct sr_arena *arena, Strongroom__UsersRec
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE:
         return revoke_permission(record, change->role_revoke, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_RULES:
-        *ret_changed = !sr_login_rules_equal(record->rules, change->rules);
-        record->rules = change->rules;
-        record->revision -= *ret_changed; /* etcd does not know them */
-        return SR_API_NONE;
+        return set_rules(arena, record, change->rules, ret_changed);
     default:
         return SR_API_NONE; /* a matter of the sessions */
     }

@@ -29,6 +29,29 @@ def test_leases_and_users_work_once_it_is_ready(tmp_path, record_property):
     record_property("figures", f"ready after {told['ready_ms']} ms")
 
 
+def test_options_for_audit_subjects_and_users():
+    script = """
+        nurse() { strongroom "$@" --cert "$STRONGROOM_DEV_DIR/nurse.crt" --key "$STRONGROOM_DEV_DIR/nurse.key"; }
+        nurse put person/1/a penicillin; nurse get person/1/a; nurse put invoice/1 x 2>&1 || true
+        strongroom audit search --user nurse --operation range
+        strongroom erase person/1/ --reason test --yes; nurse get person/1/a || echo "exit code $?"
+    """
+    printed = run(STRONGROOM, "dev", "--audit-reads=person/", "--subjects=person/*/", "--user=nurse=person/", "--",
+                  "sh", "-ec", script, env={"PATH": f"{os.path.dirname(STRONGROOM)}:{os.environ['PATH']}"}).stdout
+    for part in ("penicillin", "permission denied", "read person/1/a", "exit code 3"):
+        assert part in printed
+
+
+def test_audit_has_the_first_write():
+    script = f"etcdctl put first x; '{STRONGROOM}' audit search --operation put"
+    assert "put first" in run(STRONGROOM, "dev", "--audit", "--", "sh", "-ec", script).stdout
+
+
+@pytest.mark.parametrize("option", ["--user=nurse", "--user=root=a/", "--user=../a=b", "--subjects=person"])
+def test_a_bad_option_is_rejected(option):
+    assert option.split("=")[0] in run(STRONGROOM, "dev", option, "--", "true", code=2).stderr
+
+
 def test_a_shell_takes_what_it_prints(tmp_path):
     odd = tmp_path / "it's \"$odd\": \\ #é"
     odd.mkdir()

@@ -44,6 +44,17 @@ def test_init_prints_the_documented_commands():
     assert json.loads(run(*words.split(), "--json").stdout)["commands"] == rest.splitlines()
 
 
+def test_init_prints_what_is_still_off():
+    printed = run(*INIT, "--node=c,c,c", "--subjects=person/*/").stdout
+    assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads", "--history-days"]
+    made = run(*INIT, "--node=c,c,c", "--out=all", "--json", "--backup=file:///b", "--subjects=person/*/",
+               "--subjects=staff/*/", '--audit-reads=a": #', "--history-days=30", "--audit-days=2")
+    assert json.loads(made.stdout)["off"] == []
+    text = pathlib.Path("all/a/strongroom.yaml").read_text()
+    for part in ('["person/*/", "staff/*/"]', r'["a\": #"]', "keep_history_ms: 2592000000", "retention_ms: 172800000"):
+        assert part in text
+
+
 def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
@@ -83,7 +94,9 @@ def test_init_warns():
 
 @pytest.mark.parametrize("word, reason", [
     ("--backup=ftp://x", "must be s3://"), ("--backup=s3://bucket --credentials=none", "file none"),
-    ("--region=x", "need --backup"), ("--node=d,d,d:1", "no port"), ("--name=r-", "--name")])
+    ("--region=x", "need --backup"), ("--node=d,d,d:1", "no port"), ("--name=r-", "--name"),
+    ("--subjects=person", "--subjects"), ("--subjects=a/*/ --subjects=a/b/*/", "overlaps"),
+    ("--history-days=366", "1 to 365"), ("--ca-cert=x", "each other"), ("--ca-cert=x --ca-key=y", "No such file")])
 def test_a_failed_init_leaves_nothing(word, reason):
     made = run(*INIT, "--node=c,c,c", *word.split())
     assert made.returncode in (1, 2) and reason in made.stderr and not os.listdir()

@@ -48,5 +48,5 @@ def test_three_zones_lose_one_and_keep_their_records(tools, engine):
     engine.run(DOCKER + "docker compose down; docker compose up --wait")
     assert engine.run(f"{COMMAND} get second --endpoints n1:2379") == "record"
     # The health check has no user.
-    engine.run(f"{COMMAND} user add root --no-password; {COMMAND} user grant-role root root; {COMMAND} auth enable")
+    assert engine.run(f"{COMMAND} auth status") == "authentication is on"
     engine.run("podman healthcheck run strongroom-n1-1")

@@ -95,6 +95,12 @@ def test_names_never_become_markup(page):
         page.value("document.body.innerHTML = '<b>'")
 
 
+def test_a_cluster_without_backups_is_not_called_healthy(there, page):
+    status = {**json.loads(there.page(there.nodes[0], "status")), "offsite": None}
+    shown = page.execute_script("render(arguments[0], [], ''); return document.title + document.body.innerText", status)
+    assert shown.startswith("Running without backups") and "Healthy" not in shown
+
+
 def test_a_leader_without_news_of_a_majority_is_not_healthy(there, page):
     status = {**json.loads(there.page(there.nodes[0], "status")), "leader": "1", "zones_survivable": None}
     assert "Needs attention" in page.execute_script("render(arguments[0], [], ''); return document.title", status)

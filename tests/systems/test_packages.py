@@ -133,6 +133,15 @@ def test_debug_reads_the_journal(site):
         assert not any(secret in text for text in parts.values())
 
 
+def test_the_status_page_through_ssh(site):
+    if site.suite == "bookworm":
+        pytest.skip("its cluster is from an older init")
+    tunnel = re.search(r"ssh -N -L .*", (ROOT / "docs/operations/monitoring.md").read_text())[0]
+    assert "<title>Strongroom" in site.operator.run(f"""{tunnel} >/dev/null 2>&1 & trap "kill $!" EXIT
+        timeout 60 bash -c 'until exec 3<>/dev/tcp/127.0.0.1/2382; do sleep 0.1; done
+                            printf "GET / HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3'""")
+
+
 def test_runtime_packages(site):
     command, = (line for line in commands_in("packages") if line.startswith("ldd"))
     assert "liblmdb0" in site.operator.run(command.replace("/usr/local", "/usr")).split()
@@ -185,7 +194,11 @@ def test_keys(site):
 
 def test_users(site):
     node, commands = site.nodes[1], commands_in("users")
-    typed = {"STRONGROOM_NEW_PASSWORD": "a long one", "STRONGROOM_PASSWORD": "a long one"}
+    typed = {"STRONGROOM_NEW_PASSWORD": "A rather long 1", "STRONGROOM_PASSWORD": "A rather long 1"}
+    is_required = "required: true" in (node.root / CONFIG[1:]).read_text()
+    assert is_required or site.suite == "bookworm"  # whose cluster is from an older init
+    if is_required:
+        commands.remove("strongroom user add root")
     on = commands.index("strongroom auth enable") + 1
     disable, without_password, unlock, certify = commands[on:]
     enter("\n".join(commands[:on]), node, **typed)
@@ -195,7 +208,7 @@ def test_users(site):
     enter(f"strongroom user delete billing; {without_password}", node)
     site.operator.run(f"mkdir DIR; cp records/operator/ca.* DIR; {certify}\n"
                       "strongroom user passwd root --cert DIR/root.crt --key DIR/root.key", **CLIENT, **typed)
-    enter(disable, node, **typed)
+    enter(f"! {disable}" if is_required else disable, node, **typed)
 
 
 def test_directory_target(site):
@@ -283,6 +296,7 @@ def spares(site):
 def test_from_etcd_and_back(spares, request):
     node = spares[0]
     request.addfinalizer(lambda: node.run("systemctl stop etcd back || true"))
+    node.run(f"sed -i '/^login:/,/password_classes/d' {CONFIG}")  # the etcd has no users
     node.run("apt-get install -y --no-install-recommends etcd-server etcd-client; etcdctl put bob aspirin")
     save, from_file, start, live, add_role, grant_role, save_ours, restore = commands_in("from-etcd")
     own = {"STRONGROOM_ENDPOINTS": "n4.example:2379"}

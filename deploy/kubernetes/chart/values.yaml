@@ -35,11 +35,12 @@ extraVolumeMounts: []
 # The files of the member's Secret are in /etc/strongroom.
 config:
   audit: {enabled: true}
+  login: {required: true, password_length: 12, password_classes: 3}
   cluster:
     administrators: [root]
   client: {listen: "0.0.0.0:2379"}
   peer: {listen: "0.0.0.0:2380"}
-  admin: {listen: "0.0.0.0:2381"}
+  admin: {listen: "0.0.0.0:2381", loopback_listen: "127.0.0.1:2382"}
 
 # A pod with the command, and with the administrator's certificate of the Secret RELEASE-operator.
 console: true

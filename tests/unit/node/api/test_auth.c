@@ -595,6 +595,40 @@ static void expect_watch(struct test_call *test, bool created, const char *reaso
     release(response);
 }
 
+static void login_required_serves_no_record_before_authentication_is_on(void **state)
+{
+    struct world *world = *state;
+    Etcdserverpb__AuthDisableRequest disable = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
+    succeeds(add_user(world, "", "root", "root")); /* without the role root */
+    world->context.login_rules.required = true;
+    expect_error(put_as(world, "", "a"), SR_API_AUTH_PENDING);
+    expect_error(get_as(world, "", "a"), SR_API_AUTH_PENDING);
+    struct test_call *watch = watch_as(world, "", "a", "c");
+    consensus.info.is_leader = false;
+    world->handler.on_tick(world->handler.arg, 998 * SECOND_NS);
+    expect_error(watch, SR_API_AUTH_PENDING);
+    expect_error(add_user(world, "", "mine", "mine"), SR_API_AUTH_PENDING);
+    expect_error(log_in(world, "root", "root"), SR_API_AUTH_PENDING);
+
+    consensus.info.is_leader = true;
+    world->context.audit.enabled = true; /* configured, but not begun */
+    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    assert_null(consensus.proposals);
+    world->context.audit.enabled = false;
+    world->handler.on_tick(world->handler.arg, 1002 * SECOND_NS);
+    commit(world);
+    expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    const char *root = token_of(log_in(world, "root", "root"));
+    succeeds(put_as(world, root, "a"));
+    expect_error(call_as(world, root, AUTH "AuthDisable", &disable.base), SR_API_AUTH_REQUIRED);
+
+    world->context.login_rules.required = false;
+    world->handler.on_tick(world->handler.arg, 1004 * SECOND_NS);
+    commit(world);
+    expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
+    succeeds(call_as(world, root, AUTH "AuthDisable", &disable.base));
+}
+
 static void a_watch_needs_permission_to_read(void **state)
 {
     struct world *world = *state;
@@ -960,6 +994,7 @@ int main(void)
         TEST(a_refusal_waits_until_the_node_is_up_to_date),
         TEST(a_read_is_checked_when_it_begins),
         TEST(users_see_themselves),
+        TEST(login_required_serves_no_record_before_authentication_is_on),
         TEST(a_watch_needs_permission_to_read),
         TEST(a_watch_ends_with_its_permission),
         TEST(a_watch_ends_while_it_asks_for_progress),

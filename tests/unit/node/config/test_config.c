@@ -347,6 +347,8 @@ static const struct wrong wrongs[] = {
      "15: cluster.members[1].client_urls[0]: must be https://host:port, without a path"},
     {"\"https://[fd00::2]:2379\"", "https://n2:2379/v3",
      "16: cluster.members[1].client_urls[1]: must be https://host:port, without a path"},
+    {NULL, "admin:\n  loopback_listen: 0.0.0.0:2382\n",
+     "27: admin.loopback_listen: \"0.0.0.0:2382\" is not a loopback address"},
     {NULL, "admin:\n  listen: nowhere\n", "27: admin.listen: " ADDRESS_RULE},
     {NULL, "admin:\n  listen: 0.0.0.0:2381\n",
      "27: admin.listen: \"0.0.0.0:2381\" is not a loopback address, so admin.tls is required"},
