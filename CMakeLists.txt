@@ -7,6 +7,11 @@ option(STRONGROOM_FUZZ "build the fuzz targets (clang)" OFF)
 # Off for who only builds: a newer compiler warns of more. tests/run turns it on where CI is set.
 option(STRONGROOM_WERROR "treat warnings as errors" OFF)
 
+# Without a preset, build what the release preset builds.
+if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+    set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "the build type" FORCE)
+endif()
+
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)

@@ -280,7 +280,9 @@ class Strongroom(Cluster):
     def start(self):
         self.is_up = True
         try:
-            self.quickstart("up", "--port-base", self.port_base, "--nodes", len(self.nodes))
+            # As etcd: no backups, audit, or authentication. An older checkout has no other mode.
+            plain = ["--plain"] if "--plain" in self.quickstart("--help") else []
+            self.quickstart("up", "--port-base", self.port_base, "--nodes", len(self.nodes), *plain)
         except subprocess.CalledProcessError as failure:
             raise RuntimeError(f"quickstart up: {failure.stderr}") from failure
         words = shlex.split(self.quickstart("env"))

@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+# `deploy/quickstart tour`, which sources this file. Each command that follows "$ " is run as printed,
+# in the directory of a temporary cluster. The tour fails unless its exit code and output are as expected.
+# shellcheck shell=bash disable=SC2154
+
+writers=4
+writes_per_phase=100
+step_number=0
+output=
+
+step() { printf '\n%d. %s\n' $((++step_number)) "$*"; }
+note() { printf '   %s\n' "$*"; }
+
+# check CODE PATTERN COMMAND: prints and runs COMMAND, and prints its output without the "next:" hints.
+# It must exit with CODE, and the output must match the regular expression PATTERN.
+check() {
+    local code=0
+    note "\$ $3"
+    output=$(eval "$3" 2>&1 </dev/null) || code=$?
+    [ -z "$output" ] || sed '/^next: /d; s/^ */   /' <<<"$output"
+    [ "$code" -eq "$1" ] && [[ $output =~ $2 ]] ||
+        die "tour: expected exit code $1 and output that matches '$2', but the exit code is $code"
+}
+
+# eventually WHAT COMMAND...: waits until COMMAND succeeds.
+eventually() {
+    local deadline=$((SECONDS + ready_within_s))
+    until "${@:2}" >/dev/null 2>&1; do
+        [ $SECONDS -lt $deadline ] || die "tour: timed out waiting for $1"
+        sleep 0.1
+    done
+}
+
+# A user with its own certificate, and a profile of that name.
+add_user() {
+    strongroom pki client "$1" --dir pki
+    strongroom user add "$1" --no-password
+    strongroom role add "$1"
+    strongroom role grant-permission "$1" readwrite "$2" --prefix
+    strongroom user grant-role "$1" "$1"
+    strongroom profile set "$1" --endpoints "$(endpoints)" --cacert "$dir/pki/ca.crt" \
+        --cert "$dir/pki/$1.crt" --key "$dir/pki/$1.key"
+}
+
+tour_write() {
+    step "Write two care records. The nurse may read them, and billing may not."
+    check 0 '' 'strongroom put person/4711/allergy penicillin --profile nurse'
+    check 0 '' 'strongroom put person/4712/allergy peanuts --profile nurse'
+    check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
+    check 1 'permission denied' 'strongroom get person/4711/allergy --profile billing'
+}
+
+# Writes new keys until tour/stop exists, and lists those that were acknowledged.
+write_load() {
+    local n=0 list
+    exec 9<&-
+    while [ -d tour ] && [ ! -e tour/stop ]; do
+        n=$((n + 1))
+        strongroom put "load/$1/$n" x >/dev/null 2>&1 && list=acknowledged || list=failed
+        say "load/$1/$n" >>"tour/$list"
+    done
+}
+
+acknowledged() { wc -l <tour/acknowledged; }
+has_acknowledged() { [ "$(acknowledged)" -ge "$1" ]; }
+
+tour_failover() {
+    local i old lost
+    step "Kill the leader while $writers clients write."
+    touch tour/acknowledged tour/failed
+    for i in $(seq $writers); do
+        write_load "$i" &
+    done
+    eventually "writes" has_acknowledged $writes_per_phase
+    eventually "a leader" leader
+    old=$(leader)
+    check 0 '' "kill -9 $(pid_of "$old")  # n$old, the leader"
+    eventually "writes after the failover" has_acknowledged $(($(acknowledged) + writes_per_phase))
+    touch tour/stop
+    wait
+    strongroom range load/ --keys-only | sort >tour/stored
+    lost=$(sort tour/acknowledged | comm -23 - tour/stored | wc -l)
+    eventually "a new leader" leader
+    note "n$(leader) is the new leader. Writes acknowledged: $(acknowledged), failed: $(wc -l <tour/failed), lost: $lost."
+    [ "$lost" -eq 0 ] || die "tour: acknowledged writes are missing"
+    start_node "$old"
+    wait_until_ready
+    strongroom member wait "n$old" >/dev/null
+}
+
+tour_encryption() {
+    step "Take a full backup. Then search all disks and backups for plaintext."
+    check 0 'other-region' 'strongroom snapshot now'
+    compgen -G 'n[123]/data/log/*.seg' >/dev/null && [ -n "$(ls backups)" ] || die "tour: no files to search"
+    check 0 '^no match$' "grep -rls -e penicillin -e person/4711 n?/data backups || echo 'no match'"
+}
+
+tour_audit() {
+    step "Ask the audit log who read the record, and who tried."
+    check 0 'user=nurse outcome=admitted.*user=billing outcome=PERMISSION_DENIED' \
+        "strongroom audit search --key person/4711/allergy --operation range | cut -d' ' -f2,5,9"
+}
+
+tour_erasure() {
+    step "Erase a person."
+    check 0 '' "strongroom erase person/4712/ --reason 'GDPR request' --yes"
+}
+
+tour_restore() {
+    local i pids=
+    step "Destroy all three nodes and their keys. Restore the backup from before the erasure."
+    for i in $(all_nodes); do
+        pids+=" $(pid_of "$i")"
+    done
+    check 0 '' "kill -9$pids"
+    for i in $(all_nodes); do
+        wait_until_gone "$i" $stop_within_s || die "tour: n$i does not exit"
+    done
+    check 0 '' 'rm -r n?/data n?/kek'
+    check 0 '' 'strongroom keygen --out n1/kek'
+    check 0 'left out +1 ' "strongroom restore --target other-region --recovery-key recovery.key --at $1 \\
+         --config n1/strongroom.yaml 2>&1 | grep 'left out'"
+    start_node 1
+    eventually "the restored node" is_ready 1
+    note "n1 is running again."
+    check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
+    check 3 '' 'strongroom get person/4712/allergy --profile nurse'
+}
+
+end_tour() {
+    [ ! -d "$dir/tour" ] || touch "$dir/tour/stop"
+    wait
+    cd /
+    if exists; then
+        load_conf
+        stop_all
+        remove_all
+    fi
+}
+
+tour() {
+    local before_erasure
+    ! exists || die "$dir has a cluster, and the tour destroys its own; choose another --dir"
+    want_port_base=${want_port_base:-23890}
+    trap end_tour EXIT
+    trap 'exit 130' INT TERM HUP
+    start_cluster
+    SECONDS=0
+    cd "$dir" || exit
+    mkdir tour
+    eval "$(client_env)"
+    export STRONGROOM_PROFILES=$dir/tour/profiles.json STRONGROOM_TIMEOUT=$ready_within_s
+    add_user nurse person/ >/dev/null
+    add_user billing invoice/ >/dev/null
+    say "A temporary cluster is running: three nodes in three zones, with backups to another directory."
+    tour_write
+    tour_failover
+    tour_encryption
+    before_erasure=$(metric "$(leader)" revision)
+    tour_audit
+    tour_erasure
+    tour_restore "$before_erasure"
+    printf '\nThe record is back, and the erased person is not. All checks passed in %d s.\n' $SECONDS
+}

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""deploy/quickstart with the programs under test. tests/systems/run also has it install and build."""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import socket
+import urllib.request
+
+import pytest
+from cluster import BUILD, ROOT, wait_for
+from dev_node import run
+
+QUICKSTART = ROOT / "deploy/quickstart"
+
+
+def is_free(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) != 0
+
+
+def reserve_ports(reservation):
+    """The first of 30 free ports, below those of free_port. The socket's name keeps other tests off them."""
+    for base in range(10500, 11000, 30):
+        with contextlib.suppress(OSError):
+            if all(map(is_free, range(base, base + 30))):
+                reservation.bind(f"\0strongroom-test-ports-{base}")
+                return base
+    raise AssertionError("no free ports")
+
+
+@pytest.fixture
+def place(tmp_path):
+    """The directory, the first port, and the options for both."""
+    directory = tmp_path / "it's here"
+    with socket.socket(socket.AF_UNIX) as reservation:
+        base = reserve_ports(reservation)
+        yield directory, base, ["--dir", directory, "--port-base", str(base), "--build", BUILD]
+        run(QUICKSTART, "down", "--dir", directory)
+
+
+def test_up_runs_the_whole_product(place):
+    directory, base, options = place
+    printed = run(QUICKSTART, *options).stdout
+    page = re.search(r"status page +(\S+)", printed)[1]
+    assert pathlib.Path(re.search(r"recovery key +(.*?) \(", printed)[1]).stat().st_mode & 0o077 == 0
+    with urllib.request.urlopen(page + "status") as response:
+        status = json.load(response)
+    assert sorted(member["zone"] for member in status["members"]) == ["a", "b", "c"]
+    assert status["offsite"]["targets"][0]["last_proven_restore_ms"]
+
+    commands = printed.split("Use it:\n")[1].split("\n\n")[0] + """
+        strongroom auth status; strongroom erase --status; strongroom audit search --prefix person/ --operation range"""
+    printed = run("bash", "-ec", commands, env={"STRONGROOM_USER": "of-another-cluster"}).stdout
+    for part in ("penicillin", "authentication is on", "person/*/", "read person/4711/allergies"):
+        assert part in printed
+
+    assert "choose another --dir" in run(QUICKSTART, "tour", *options, code=1).stderr
+    os.kill(int((directory / "n2/pid").read_text().split()[0]), 9)
+    wait_for(lambda: is_free(base + 10), "n2 to exit")
+    run(QUICKSTART, "up", "--dir", directory)
+    run(QUICKSTART, "down", "--dir", directory)
+    assert not directory.exists() and is_free(base)
+
+
+def test_plain_is_only_the_store(place):
+    directory, _, options = place
+    assert "recovery key" not in run(QUICKSTART, "--plain", "--nodes", "1", *options).stdout
+    assert not re.search("login|audit|offsite|erasure", (directory / "n1/strongroom.yaml").read_text().replace(str(directory), ""))
+
+
+def test_the_tour_passes_its_checks_and_leaves_nothing(place):
+    directory, base, options = place
+    printed = run(QUICKSTART, "tour", *options).stdout
+    assert re.findall(r"^(\d)\. ", printed, re.M) == list("123456")
+    assert "lost: 0." in printed and "All checks passed" in printed
+    assert not directory.exists() and is_free(base)
