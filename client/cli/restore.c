@@ -193,13 +193,14 @@ static void print_made(const struct restore *restore, const struct sr_restored *
                                                        : sr_plan_time(sr_plan_base(restore->plan)),
                                   when));
     output_result(NULL, "  state hash   ");
-    for (size_t i = 0; i < sizeof(staged->state_hash); i++) {
-        output_result(NULL, "%02x", staged->state_hash[i]);
+    for (size_t i = 0; made->result.state_hash_is_proven && i < sizeof(made->result.keyed_state);
+         i++) {
+        output_result(NULL, "%02x", made->result.keyed_state[i]);
     }
     output_result(NULL, "%s\n",
-                  made->result.state_hash_is_proven ? ", as the manifest says"
-                  : staged->state_hash_is_original  ? ", as it was there"
-                                                    : ", of this restore alone");
+                  made->result.state_hash_is_proven
+                      ? ", as the manifest says"
+                      : "not compared: no manifest has one for this point");
     output_result(
         NULL, "  holds        %" PRIu64 " versions, and %" PRIu64 " requests that were answered\n",
         staged->versions, staged->requests);

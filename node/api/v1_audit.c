@@ -7,6 +7,7 @@
 #include "node/api/audit.h"
 #include "node/api/auth.h"
 #include "proto/level.h"
+#include "storage/keys/seal.h"
 #include "storage/mvcc/audit_table.h"
 
 static void answer(struct sr_service *service, struct sr_call *call, int status,
@@ -76,6 +77,9 @@ void service_audit_adopt(struct sr_service *service, struct sr_call *call,
     }
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_ADOPT;
     change.adopt = service_unconst(&service->context->audit);
+    uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    change.random = (ProtobufCBinaryData){sizeof(random), random};
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
     command.audit = &change;
     (void)service_propose(service, call, &command, SERVICE_WRITE);

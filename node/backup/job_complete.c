@@ -85,7 +85,7 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
     done.ended_ms = backup->ended_ms;
     done.newest_change_ms = backup->newest_change_ms;
     done.locked_until_ms = backup->locked_until_ms;
-    done.state_hash = bytes_of(backup->info.state_hash, sizeof(backup->info.state_hash));
+    done.state_hash = bytes_of(backup->info.keyed_state, sizeof(backup->info.keyed_state));
     done.go_on = go_on;
     done.audit_until = backup->info.audit.head.number;
     if (job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {

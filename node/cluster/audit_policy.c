@@ -6,6 +6,8 @@
 
 #include "base/checked_clock.h"
 #include "base/clock.h"
+#include "storage/audit/block.h"
+#include "storage/keys/seal.h"
 #include "storage/state/backups.h"
 #include "storage/state/cluster.h"
 
@@ -65,6 +67,9 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
     if (!sr_audit_policy_includes(record->policy, &wanted)) {
         change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
         change.extend = &wanted;
+        uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+        sr_random_bytes(random, sizeof(random));
+        change.random = (ProtobufCBinaryData){sizeof(random), random};
         (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
     } else if (record->policy->enabled &&
                (record->expired == 0 || record->expired_by != self || is_alone(store))) {

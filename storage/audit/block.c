@@ -13,7 +13,9 @@
 #include "base/check.h"
 #include "storage/keys/evp.h"
 
-#define FRAME_BYTES 10
+#define SALT_AT     10
+#define SALT_BYTES  16
+#define FRAME_BYTES (SALT_AT + SALT_BYTES)
 
 /* Three or four such blocks fill a page of LMDB. It decides the hashes, so it must never change. */
 #define FULL_BYTES 1200
@@ -41,14 +43,19 @@ void sr_audit_span_read(struct sr_reader *reader, struct sr_audit_span *ret)
                       ret->head.number > INT64_MAX;
 }
 
-static void hash_block(const struct sr_audit_link *before, struct sr_bytes block,
+static void hash_after(const struct sr_audit_link *before, struct sr_bytes bytes,
                        uint8_t ret[SR_AUDIT_HASH_BYTES])
 {
     struct sr_digest *digest = sr_digest_new();
     sr_check(sr_digest_begin(digest) && sr_digest_add(digest, before->hash, SR_AUDIT_HASH_BYTES) &&
-             sr_digest_add(digest, block.data, block.size - SR_AUDIT_HASH_BYTES) &&
-             sr_digest_end(digest, ret));
+             sr_digest_add(digest, bytes.data, bytes.size) && sr_digest_end(digest, ret));
     sr_digest_free(digest);
+}
+
+static void hash_block(const struct sr_audit_link *before, struct sr_bytes block,
+                       uint8_t ret[SR_AUDIT_HASH_BYTES])
+{
+    hash_after(before, (struct sr_bytes){block.data, block.size - SR_AUDIT_HASH_BYTES}, ret);
 }
 
 /* ---- Writing ---- */
@@ -94,14 +101,24 @@ bool sr_audit_draft_add(struct sr_audit_draft *draft, const struct sr_audit_entr
     return out->size >= FULL_BYTES;
 }
 
+static void derive_salt(const uint8_t key[SR_AUDIT_SALT_KEY_BYTES],
+                        const struct sr_audit_link *before, uint8_t ret[SALT_BYTES])
+{
+    uint8_t hash[SR_AUDIT_HASH_BYTES];
+    hash_after(before, (struct sr_bytes){key, SR_AUDIT_SALT_KEY_BYTES}, hash);
+    memcpy(ret, hash, SALT_BYTES);
+}
+
 struct sr_audit_block sr_audit_draft_end(struct sr_audit_draft *draft,
-                                         const struct sr_audit_link *head)
+                                         const struct sr_audit_link *head,
+                                         const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES])
 {
     struct sr_audit_block block;
     uint8_t *hash = sr_buf_extend(&draft->bytes, SR_AUDIT_HASH_BYTES);
     struct sr_bytes bytes = {draft->bytes.data, draft->bytes.size};
     sr_put_u64(draft->bytes.data, head->number + 1);
     sr_put_u16(draft->bytes.data + 8, draft->count);
+    derive_salt(salt_key, head, draft->bytes.data + SALT_AT);
     hash_block(head, bytes, hash);
     sr_check(sr_audit_block_open(bytes, &block));
     draft->count = 0;

@@ -3,8 +3,11 @@
  * The audit log is a chain of blocks, and a block has entries (docs/formats/audit.md). Entries are
  * numbered from 1. Nothing here has state of its own: any thread may call it.
  *
- *   block   number of its first entry u64, count u16, entries, hash 32
+ *   block   number of its first entry u64, count u16, salt 16, entries, hash 32
  *   hash    SHA-256 of the hash before (zeros at first) and of the block up to here
+ *
+ * Hashes are published in manifests and checkpoints. The secret salt keeps them from confirming a
+ * guess of the entries (decision 0081).
  */
 #ifndef SR_STORAGE_AUDIT_BLOCK_H
 #define SR_STORAGE_AUDIT_BLOCK_H
@@ -13,6 +16,7 @@
 #include "base/err.h"
 
 #define SR_AUDIT_HASH_BYTES      32
+#define SR_AUDIT_SALT_KEY_BYTES  32
 #define SR_AUDIT_FIELD_BYTES_MAX ((size_t)32 * 1024)
 #define SR_AUDIT_BLOCK_BYTES_MAX ((size_t)512 * 1024)
 
@@ -79,9 +83,11 @@ struct sr_audit_draft {
  * the block is full, and must be ended. */
 bool sr_audit_draft_add(struct sr_audit_draft *draft, const struct sr_audit_entry *entry);
 
-/* End the block, which has entries and follows @head. It is valid until the next entry is added. */
+/* End the block, which has entries and follows @head. Its salt is derived from @salt_key. It is
+ * valid until the next entry is added. */
 struct sr_audit_block sr_audit_draft_end(struct sr_audit_draft *draft,
-                                         const struct sr_audit_link *head);
+                                         const struct sr_audit_link *head,
+                                         const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES]);
 
 /* Append @block after its size, as streams and files have it. */
 void sr_audit_block_pack(const struct sr_audit_block *block, struct sr_buf *out);

@@ -64,7 +64,11 @@ struct sr_archive_info {
     struct sr_archive_header header;
     uint8_t content[SR_SNAPSHOT_HASH_BYTES]; /* hash of the chunks; equal for equal content */
     uint8_t state_hash[32];                  /* at @header.revision; zeros when it is not known */
-    struct sr_audit_span audit;              /* its entries; zeros: there is no audit log */
+    /* The two hashes under a key of this archive. Only these may be stored or shown unencrypted,
+     * because the plain ones confirm a guess of the records. Set by the writer and the reader. */
+    uint8_t keyed_content[32];
+    uint8_t keyed_state[32];
+    struct sr_audit_span audit; /* its entries; zeros: there is no audit log */
     int64_t compact_revision;
     uint64_t chunks;
     uint64_t versions;

@@ -12,11 +12,12 @@
 #include "base/secret.h"
 #include "storage/keys/hkdf.h"
 
-#define MAGIC       "SRARCHIV"
-#define MAGIC_BYTES 8
-#define LABEL       "strongroom archive pieces"
-#define AAD_BYTES   (32 + 8 + 4)
-#define SALT_AT     (SR_ARCHIVE_CONTEXT_BYTES - SR_SALT_BYTES)
+#define MAGIC        "SRARCHIV"
+#define MAGIC_BYTES  8
+#define DIGEST_LABEL "strongroom archive digests 1"
+#define LABEL        "strongroom archive pieces"
+#define AAD_BYTES    (32 + 8 + 4)
+#define SALT_AT      (SR_ARCHIVE_CONTEXT_BYTES - SR_SALT_BYTES)
 
 /* ---- Header ---- */
 
@@ -109,14 +110,35 @@ int sr_archive_seal_open(struct sr_archive_seal *seal, const uint8_t dek[SR_KEY_
     status = sr_hkdf((struct sr_bytes){dek, SR_KEY_BYTES}, salt, sr_bytes_of(LABEL), key, err);
     if (status == SR_OK) {
         seal->sealer = sr_sealer_new(key);
+        seal->digest_key = sr_secret_alloc(SR_KEY_BYTES);
+        status = sr_hkdf((struct sr_bytes){dek, SR_KEY_BYTES}, salt, sr_bytes_of(DIGEST_LABEL),
+                         seal->digest_key, err);
     }
     seal->piece = 0;
     sr_secret_wipe(key, sizeof(key));
     return status;
 }
 
+static int key_hash(const struct sr_archive_seal *seal, const char *purpose, const uint8_t hash[32],
+                    uint8_t ret[32], struct sr_err *err)
+{
+    return sr_hkdf((struct sr_bytes){seal->digest_key, SR_KEY_BYTES}, sr_bytes_of(purpose),
+                   (struct sr_bytes){hash, 32}, ret, err);
+}
+
+int sr_archive_key_hashes(const struct sr_archive_seal *seal, struct sr_archive_info *info,
+                          struct sr_err *err)
+{
+    int status = key_hash(seal, "content", info->content, info->keyed_content, err);
+    return status == SR_OK ? key_hash(seal, "state", info->state_hash, info->keyed_state, err)
+                           : status;
+}
+
 void sr_archive_seal_close(struct sr_archive_seal *seal)
 {
+    if (seal->digest_key != NULL) {
+        sr_secret_free(seal->digest_key, SR_KEY_BYTES);
+    }
     sr_sealer_free(seal->sealer);
     *seal = (struct sr_archive_seal){0};
 }

@@ -32,6 +32,7 @@ int sr_archive_header_unpack(const uint8_t *data, struct sr_archive_header *ret,
 /* Encrypts or decrypts the pieces of one archive, in order. */
 struct sr_archive_seal {
     struct sr_sealer *sealer;
+    uint8_t *digest_key; /* SR_KEY_BYTES of secret memory */
     uint8_t header_hash[32];
     uint64_t piece; /* the next one */
 };
@@ -40,6 +41,10 @@ struct sr_archive_seal {
 int sr_archive_seal_open(struct sr_archive_seal *seal, const uint8_t dek[SR_KEY_BYTES],
                          struct sr_bytes header, struct sr_err *err);
 void sr_archive_seal_close(struct sr_archive_seal *seal); /* wipes; a zeroed one is fine */
+
+/* Set the keyed hashes of @info from its plain ones. SR_CRYPTO. */
+int sr_archive_key_hashes(const struct sr_archive_seal *seal, struct sr_archive_info *info,
+                          struct sr_err *err);
 
 /* Encrypt @piece in place. It has room for the word, then @size bytes, then room for the tag. */
 int sr_archive_piece_seal(struct sr_archive_seal *seal, uint8_t *piece, size_t size, bool last,

@@ -320,7 +320,9 @@ static int read_end(struct sr_archive_reader *reader, struct sr_err *err)
     if (status == SR_OK && !reader->check.ended) {
         status = sr_err_set(err, SR_CORRUPT, "its trailer is missing");
     }
-    return status == SR_OK ? check_nothing_left(reader, err) : status;
+    status = status == SR_OK ? check_nothing_left(reader, err) : status;
+    return status == SR_OK ? sr_archive_key_hashes(&reader->seal, &reader->check.info, err)
+                           : status;
 }
 
 static int next(struct sr_archive_reader *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)

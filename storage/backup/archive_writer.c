@@ -233,6 +233,9 @@ static int write_archive(const struct stream *stream, struct sr_archive_header *
         status = write_stream(&writer, stream, err);
     }
     if (status == SR_OK) {
+        status = sr_archive_key_hashes(&writer.seal, &writer.check.info, err);
+    }
+    if (status == SR_OK) {
         *ret = writer.check.info;
         ret->bytes = writer.bytes;
     }

@@ -72,9 +72,9 @@ static void add_info(struct sr_manifest_draft *draft)
     manifest->index = header->index;
     manifest->term = header->term;
     if (memcmp(info->state_hash, unknown, sizeof(unknown)) != 0) {
-        manifest->state_hash = lend(info->state_hash, sizeof(info->state_hash));
+        manifest->state_hash = lend(info->keyed_state, sizeof(info->keyed_state));
     }
-    manifest->content_hash = lend(info->content, SR_SNAPSHOT_HASH_BYTES);
+    manifest->content_hash = lend(info->keyed_content, sizeof(info->keyed_content));
     manifest->newest_change_ms = info->newest_time_ms;
     manifest->compact_revision = info->compact_revision;
     manifest->versions = info->versions;

@@ -47,7 +47,7 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
     if (status != SR_OK) {
         return status;
     }
-    if (memcmp(info->content, said->content_hash.data, SR_SNAPSHOT_HASH_BYTES) != 0 ||
+    if (memcmp(info->keyed_content, said->content_hash.data, SR_SNAPSHOT_HASH_BYTES) != 0 ||
         info->versions != said->versions) {
         return swapped(manifest, err, "it has another content");
     }
@@ -57,7 +57,7 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
         return swapped(manifest, err, "its audit log has another head");
     }
     if (said->state_hash.len > 0 &&
-        memcmp(info->state_hash, said->state_hash.data, said->state_hash.len) != 0) {
+        memcmp(info->keyed_state, said->state_hash.data, said->state_hash.len) != 0) {
         return swapped(manifest, err, "it has another state hash");
     }
     return SR_OK;

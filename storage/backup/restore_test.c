@@ -194,8 +194,8 @@ static int restore(struct testing *testing, struct sr_err *err)
     tested->said.revision = result.staged.revision;
     tested->said.changes_sequence =
         last->said->kind == SR_ARCHIVE_CHANGES ? last->said->sequence : 0;
-    set_bytes(&tested->said.state_hash, tested->state_hash, result.staged.state_hash,
-              sizeof(result.staged.state_hash));
+    set_bytes(&tested->said.state_hash, tested->state_hash, result.keyed_state,
+              sizeof(result.keyed_state));
     tested->versions = result.staged.versions;
     return SR_OK;
 }

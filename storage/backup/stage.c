@@ -20,6 +20,7 @@ struct staging {
     size_t number; /* of the step */
     int fd;        /* of its archive */
     uint64_t bytes;
+    struct sr_archive_info info; /* of the last archive that was read; it matches its manifest */
 };
 
 /* ---- One archive ---- */
@@ -66,7 +67,6 @@ static int put_archive(struct staging *staging, const struct sr_manifest *manife
 {
     struct sr_archive_source source = {.get = get, .arg = staging};
     struct sr_archive_reader *reader = NULL;
-    struct sr_archive_info info;
     int status = sr_archive_reader_open(&source, &staging->keys, &reader, err);
     if (status == SR_OK) {
         status = sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err);
@@ -75,8 +75,8 @@ static int put_archive(struct staging *staging, const struct sr_manifest *manife
         status = put_chunks(staging, reader, err);
     }
     if (status == SR_OK) {
-        sr_archive_reader_info(reader, &info);
-        status = sr_manifest_check_info(manifest, &info, err);
+        sr_archive_reader_info(reader, &staging->info);
+        status = sr_manifest_check_info(manifest, &staging->info, err);
     }
     sr_archive_reader_close(reader);
     return status;
@@ -104,9 +104,10 @@ static int put_step(struct staging *staging, struct sr_err *err)
 /* ---- What came of it ---- */
 
 /* At the end of a whole archive, revision and state hash must be those of its manifest. */
-static int compare_hash(const struct sr_plan *plan, struct sr_stage_result *result,
+static int compare_hash(const struct staging *staging, struct sr_stage_result *result,
                         struct sr_err *err)
 {
+    const struct sr_plan *plan = staging->stage->plan;
     const Strongroom__Manifest *said = sr_plan_last(plan)->said;
     const struct sr_staged_result *staged = &result->staged;
     if (sr_plan_stops_within(plan)) {
@@ -123,12 +124,13 @@ static int compare_hash(const struct sr_plan *plan, struct sr_stage_result *resu
     if (said->state_hash.len != sizeof(staged->state_hash) || !staged->state_hash_is_original) {
         return SR_OK;
     }
-    if (memcmp(staged->state_hash, said->state_hash.data, sizeof(staged->state_hash)) != 0) {
+    if (memcmp(staged->state_hash, staging->info.state_hash, sizeof(staged->state_hash)) != 0) {
         return sr_err_set(err, SR_CORRUPT,
                           "the state hash is another one than the manifest of %s says",
                           said->object);
     }
     result->state_hash_is_proven = true;
+    memcpy(result->keyed_state, staging->info.keyed_state, sizeof(result->keyed_state));
     return SR_OK;
 }
 
@@ -148,7 +150,7 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
     if (status == SR_OK) {
         status = sr_staged_finish(staging->staged, &result->staged, err);
     }
-    return status == SR_OK ? compare_hash(plan, result, err) : status;
+    return status == SR_OK ? compare_hash(staging, result, err) : status;
 }
 
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err)

@@ -43,6 +43,8 @@ struct sr_stage_result {
     /* The restored state has the hash that the last manifest names. False: the plan stops inside
      * its last archive, or the manifest has no hash. A different hash is a failure. */
     bool state_hash_is_proven;
+    uint8_t keyed_state[32]; /* if proven: as in that manifest. Unlike the plain hash, it may be
+                                shown */
 };
 
 /* Run the restore. The directory is worthless unless this returns SR_OK.

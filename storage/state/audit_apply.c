@@ -34,8 +34,8 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
     if (applying->audit.draft.count == 0) {
         return SR_OK;
     }
-    struct sr_audit_block block =
-        sr_audit_draft_end(&applying->audit.draft, &store->apply.audit.head);
+    struct sr_audit_block block = sr_audit_draft_end(
+        &applying->audit.draft, &store->apply.audit.head, sr_audit_salt_key(store));
     sr_audit_append(store, &block);
     sr_statehash_begin(applying->hash, store->apply.hash, store->apply.revision);
     sr_statehash_part(applying->hash, EVENT_BLOCK,

@@ -20,6 +20,8 @@ struct sr_auditing {
     bool is_silent; /* the command gets no entry: it has one already, or changes nothing */
     struct sr_audit_description description; /* of the command; executing it may add to this */
     struct sr_audit_draft draft;
+    uint64_t salt_epoch; /* of the record from which @salt_key was copied */
+    uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES];
 };
 
 /* ---- audit_apply.c ---- */
@@ -39,6 +41,9 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err);
 
 /* For the part's row. */
 int sr_audit_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err);
+
+/* The record's salt key. It is valid until the record changes. */
+const uint8_t *sr_audit_salt_key(struct sr_store *store);
 
 /* Execute @change. */
 int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,

@@ -67,6 +67,21 @@ void sr_audit_record_free(Strongroom__V1__AuditRecord *record)
     strongroom__v1__audit_record__free_unpacked(record, NULL);
 }
 
+const uint8_t *sr_audit_salt_key(struct sr_store *store)
+{
+    struct sr_auditing *audit = &store->applying->audit;
+    const struct sr_part *part = store->parts[SR_PART_AUDIT];
+    if (part != NULL && part->epoch != audit->salt_epoch) {
+        Strongroom__V1__AuditRecord *record = unpack(part);
+        if (record->salt_key.len == sizeof(audit->salt_key)) {
+            memcpy(audit->salt_key, record->salt_key.data, sizeof(audit->salt_key));
+        }
+        audit->salt_epoch = part->epoch;
+        sr_audit_record_free(record);
+    }
+    return audit->salt_key;
+}
+
 static int install(struct sr_store *store, Strongroom__V1__AuditRecord next, struct sr_err *err)
 {
     next.epoch++;
@@ -246,7 +261,11 @@ int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *c
         status = prune(store, *record, change->prune, err);
     } else {
         bool extends = change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
-        status = set_policy(store, *record, extends ? change->extend : change->adopt, extends,
+        Strongroom__V1__AuditRecord next = *record;
+        if (next.salt_key.len == 0 && change->random.len == SR_AUDIT_SALT_KEY_BYTES) {
+            next.salt_key = change->random;
+        }
+        status = set_policy(store, next, extends ? change->extend : change->adopt, extends,
                             ret_error, err);
     }
     sr_audit_record_free(record);

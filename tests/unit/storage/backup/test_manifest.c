@@ -70,8 +70,9 @@ static int setup(void **state)
                                           .versions = 11,
                                           .newest_time_ms = 900};
     memset(world.info.header.id, 0x1d, sizeof(world.info.header.id));
-    memset(world.info.content, 0xc0, sizeof(world.info.content));
-    memset(world.info.state_hash, 0x5e, sizeof(world.info.state_hash));
+    memset(world.info.keyed_content, 0xc0, sizeof(world.info.keyed_content));
+    memset(world.info.state_hash, 0x11, sizeof(world.info.state_hash));
+    memset(world.info.keyed_state, 0x5e, sizeof(world.info.keyed_state));
     return 0;
 }
 
@@ -529,11 +530,11 @@ static void an_archive_must_be_its_own(void **state)
     info.header.index++;
     assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REFUSED);
     info = world.info;
-    info.content[0] ^= 1;
+    info.keyed_content[0] ^= 1;
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REFUSED);
     assert_text(err, "it has another content");
     info = world.info;
-    info.state_hash[31] ^= 1;
+    info.keyed_state[31] ^= 1;
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REFUSED);
     assert_text(err, "it has another state hash");
 

@@ -127,7 +127,8 @@ static void the_parts_fit_together(void **state)
     assert_int_equal(manifest->said->index, index);
     assert_int_equal(manifest->said->size, shipped.archive.size);
     assert_int_equal(manifest->said->state_hash.len, 32);
-    assert_memory_equal(manifest->said->state_hash.data, hash, 32);
+    assert_memory_equal(info.state_hash, hash, 32);
+    assert_memory_equal(manifest->said->state_hash.data, info.keyed_state, 32);
     /* Not by people with another one. */
     struct sr_recovery_private *other = NULL;
     fixture_ok(sr_recovery_draw(&other, &err), &err);
@@ -154,7 +155,11 @@ static void a_manifest_is_of_one_archive_only(void **state)
                &err);
     struct sr_archive_keyring ring = {.recovery_private = other.recovery};
     fixture_ok(verify_with(&other, &ring, &info, &err), &err);
-    assert_memory_equal(info.content, manifest->said->content_hash.data, SR_SNAPSHOT_HASH_BYTES);
+    /* Equal records give other hashes, so a manifest cannot confirm a guess. */
+    assert_memory_not_equal(info.keyed_content, manifest->said->content_hash.data, 32);
+    assert_memory_not_equal(info.keyed_state, manifest->said->state_hash.data, 32);
+    assert_null(memmem(one.manifest.data, one.manifest.size, info.content, 32));
+    assert_null(memmem(one.manifest.data, one.manifest.size, info.state_hash, 32));
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REFUSED);
     assert_non_null(strstr(err.text, "swapped: "));
     sr_manifest_free(manifest);

@@ -28,8 +28,8 @@ static void test_all_there_is(void **state)
     sr_buf_close(&point.configuration);
     assert_int_equal(result.staged.revision, point.revision);
     assert_true(result.state_hash_is_proven);
-    assert_memory_equal(result.staged.state_hash, sr_plan_last(staging.plan)->said->state_hash.data,
-                        32);
+    assert_memory_not_equal(result.staged.state_hash, result.keyed_state, 32);
+    assert_memory_equal(result.keyed_state, sr_plan_last(staging.plan)->said->state_hash.data, 32);
     archive_check_same(&world->fixture, &staging.to, 2, point.revision);
     staging_close(&staging);
     world_close(world);

@@ -77,6 +77,36 @@ static void each_command_has_its_entry(void **state)
     assert_entries(removal, "cluster.remove ok forced=1 remove=3 ");
 }
 
+/* The head of a new store's chain after one put, if the audit began with random bytes of @fill. */
+static struct sr_audit_link head_with_random(uint8_t fill)
+{
+    struct fixture fixture;
+    uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+    memset(random, fill, sizeof(random));
+    fixture_init(&fixture);
+    fixture_open(&fixture);
+    Strongroom__Command *commands[] = {audit_on(), put_text("person/1/hiv", "")};
+    commands[0]->audit->random = (ProtobufCBinaryData){sizeof(random), random};
+    for (size_t i = 0; i < 2; i++) {
+        commands[i]->wall_ms = 1000;
+        applied(&fixture, commands[i]);
+    }
+    struct sr_audit_link head = sr_store_audit_span(fixture.store).head;
+    struct sr_buf blocks = audit_blocks(fixture.store, 0);
+    assert_null(memmem(blocks.data, blocks.size, random, 16));
+    sr_buf_close(&blocks);
+    fixture_close(&fixture);
+    return head;
+}
+
+static void a_hash_does_not_confirm_a_guess_of_the_entries(void **state)
+{
+    (void)state;
+    struct sr_audit_link heads[] = {head_with_random(1), head_with_random(1), head_with_random(2)};
+    assert_true(sr_audit_link_equal(&heads[0], &heads[1]));
+    assert_false(sr_audit_link_equal(&heads[0], &heads[2]));
+}
+
 static Strongroom__Command *put_long(unsigned number)
 {
     char key[401];
@@ -234,6 +264,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         commands_test(each_command_has_its_entry),
+        commands_test(a_hash_does_not_confirm_a_guess_of_the_entries),
         commands_test(no_key_of_a_large_lease_is_left_out),
         commands_test(a_failed_transaction_names_every_key_that_it_observed),
         commands_test(pruning_takes_two_clocks_and_our_key),

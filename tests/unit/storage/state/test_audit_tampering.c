@@ -118,7 +118,8 @@ static struct sr_audit_link fork_at(struct sr_bytes *rows, size_t at)
     struct sr_audit_link head = at > 0 ? blocks[at - 1].end : (struct sr_audit_link){0};
     for (; at < BLOCKS; at++) {
         assert_int_equal(sr_audit_block_each(&blocks[at], add_forged, &draft, NULL), SR_OK);
-        struct sr_audit_block block = sr_audit_draft_end(&draft, &head);
+        struct sr_audit_block block =
+            sr_audit_draft_end(&draft, &head, (uint8_t[SR_AUDIT_SALT_KEY_BYTES]){0});
         rows[at] = copy_of(block.bytes.data, block.bytes.size);
         head = block.end;
     }
