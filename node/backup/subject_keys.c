@@ -116,13 +116,15 @@ static int put_wanted(struct round *round, struct sr_err *err)
     const struct sr_archive_keyring ring = {.secret = round->secret,
                                             .recovery = context->recovery,
                                             .recovery_count = context->recovery_count};
-    const struct sr_target_put_options options = {.replace = true}; /* the same keys, if any */
     struct sr_buf file = {0};
     int status =
         sr_subject_keys_pack(&round->wanted, round->record, sr_store_subjects(context->store),
                              &ring, round->catalogue, &file, err);
     status = status == SR_REFUSED ? overtaken(round, err) : status;
     if (status == SR_OK) {
+        /* An object of this name has the same keys. */
+        const struct sr_target_put_options options = {.replace = true,
+                                                      .single_request_bytes = file.size};
         status = sr_target_put_bytes(round->place, round->wanted.text, file.data, file.size,
                                      &options, err);
         status =

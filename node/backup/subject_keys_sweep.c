@@ -14,6 +14,9 @@
 #include "node/backup/subject_keys_internal.h"
 #include "storage/state/backups.h"
 
+/* A server may need one pass to hide an object, and another to remove the hidden version. */
+#define PURGE_PASSES_MAX 2
+
 /* ---- Another history ---- */
 
 static int note_revision(void *arg, const struct sr_target_object *object, struct sr_err *err)
@@ -74,10 +77,10 @@ static int check_history(struct round *round, uint64_t index, struct sr_err *err
     return status;
 }
 
-int round_list(struct round *round, struct sr_err *err)
+/* Set round->is_held from the names in round->list. */
+static int check_list(struct round *round, struct sr_err *err)
 {
     uint64_t index = 0;
-    int status = sr_subject_keys_list(round->place, round->wanted.lineage, &round->list, err);
     for (size_t i = 0; i < round->list.count; i++) {
         const struct sr_subject_keys_name *name = &round->list.names[i];
         round->is_held |= name->cluster_id == 0;
@@ -85,8 +88,13 @@ int round_list(struct round *round, struct sr_err *err)
             index = name->index;
         }
     }
-    return status == SR_OK && index > 0 && !round->is_held ? check_history(round, index, err)
-                                                           : status;
+    return index > 0 && !round->is_held ? check_history(round, index, err) : SR_OK;
+}
+
+int round_list(struct round *round, struct sr_err *err)
+{
+    int status = sr_subject_keys_list(round->place, round->wanted.lineage, &round->list, err);
+    return status == SR_OK ? check_list(round, err) : status;
 }
 
 /* ---- Removing ---- */
@@ -131,15 +139,44 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
     }
 }
 
-/* What no listing shows: versions behind a delete marker, and files of writers that were killed. */
-static int uncover(struct round *round, struct sr_err *err)
+/* Fill round->list with every stored version at @target. */
+static int list_versions(struct round *round, struct sr_target *target, struct sr_err *err)
+{
+    int status = sr_subject_keys_list_versions(target, round->wanted.lineage, &round->list, err);
+    if (status == SR_OK && target == round->place && round->list.count == 0) {
+        status = sr_err_set(err, SR_FORMAT, "%s omits the current keys from its list of versions",
+                            sr_target_title(target));
+    }
+    if (status != SR_OK) {
+        return sr_err_prefix(err, "cannot verify that the old keys are gone");
+    }
+    return target == round->place ? check_list(round, err) : SR_OK;
+}
+
+/* Remove unfinished uploads and all versions of older objects, until a listing shows none. */
+static void purge(struct round *round, struct sr_target *target, struct sr_err *problem)
 {
     char prefix[32];
     (void)snprintf(prefix, sizeof(prefix), SR_TARGET_KEYS_PREFIX "%016" PRIx64 "/",
                    round->wanted.lineage);
-    int status = sr_target_reveal(round->place, prefix, round->keeper->there.text, err);
-    status = status == SR_OK ? sr_target_clean(round->place, prefix, 0, NULL, err) : status;
-    return status == SR_OK ? round_list(round, err) : status;
+    struct sr_err err = {0};
+    int status = sr_target_clean(target, prefix, 0, NULL, &err);
+    for (int pass = 0; status == SR_OK; pass++) {
+        status = list_versions(round, target, &err);
+        if (status != SR_OK) {
+            break;
+        }
+        remove_older(round, target, problem);
+        if (problem->status != SR_OK || !round_has_older(round)) {
+            return;
+        }
+        if (pass == PURGE_PASSES_MAX) {
+            status = sr_err_set(&err, SR_EXISTS,
+                                "old keys stay: %s still lists a version in %s after its deletion",
+                                sr_target_title(target), prefix);
+        }
+    }
+    (void)sr_err_set(problem, status, "%s", err.text);
 }
 
 void round_sweep(struct round *round, struct sr_err *problem)
@@ -147,13 +184,15 @@ void round_sweep(struct round *round, struct sr_err *problem)
     struct sr_key_keeper *keeper = round->keeper;
     bool settles =
         round->holders.on_members > sr_erasure_target(round->record, keeper->config->name)->settled;
-    if (settles && uncover(round, problem) != SR_OK) {
-        return;
+    remove_older(round, round->place, problem); /* even if versions cannot be listed */
+    if (settles) {
+        purge(round, round->place, problem);
     }
-    remove_older(round, round->place, problem);
-    /* They may have lain beside the backups before. */
-    if (keeper->apart != NULL && sr_subject_keys_list(keeper->target, round->wanted.lineage,
-                                                      &round->list, problem) == SR_OK) {
+    /* The keys may have been stored beside the backups before. */
+    if (keeper->apart != NULL && settles) {
+        purge(round, keeper->target, problem);
+    } else if (keeper->apart != NULL && sr_subject_keys_list(keeper->target, round->wanted.lineage,
+                                                             &round->list, problem) == SR_OK) {
         remove_older(round, keeper->target, problem);
     }
     if (round->is_held) {

@@ -41,6 +41,9 @@ struct sr_subject_keys_list {
 /* Replace @list by the objects of all clusters of @lineage. SR_LIMIT, or what the target says. */
 int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
                          struct sr_subject_keys_list *list, struct sr_err *err);
+/* The same with sr_target_list_versions. */
+int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
+                                  struct sr_subject_keys_list *list, struct sr_err *err);
 
 /* Make the object @name of @record and @table, for the keys of @ring, in the empty @ret_file, which
  * the caller wipes. @catalogue says who signed before. SR_REFUSED: as sr_subjects_pack. SR_CRYPTO.

@@ -26,13 +26,27 @@ static int take_name(void *arg, const struct sr_target_object *object, struct sr
     return SR_OK;
 }
 
-int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
-                         struct sr_subject_keys_list *list, struct sr_err *err)
+static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
+                                         void *, struct sr_err *),
+                     struct sr_target *target, uint64_t lineage, struct sr_subject_keys_list *list,
+                     struct sr_err *err)
 {
     char prefix[32];
     (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
     list->count = 0;
-    return sr_target_list(target, prefix, take_name, list, err);
+    return list_objects(target, prefix, take_name, list, err);
+}
+
+int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
+                         struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(sr_target_list, target, lineage, list, err);
+}
+
+int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
+                                  struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(sr_target_list_versions, target, lineage, list, err);
 }
 
 int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,

@@ -229,6 +229,23 @@ static int file_remove(struct sr_target *target, const char *name, struct sr_err
     return status;
 }
 
+/* Remove @name if it was last written before @before_ms. Returns 0, or -1 with errno. */
+static int clean_file(int dir_fd, const char *name, uint64_t before_ms, uint64_t *count)
+{
+    struct stat info;
+    struct sr_target_object object;
+    if (fstatat(dir_fd, name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
+        return -1;
+    }
+    sr_file_describe("", &info, &object);
+    if (object.modified_ms >= before_ms) {
+        return 0;
+    }
+    int result = unlinkat(dir_fd, name, 0);
+    *count += result == 0;
+    return result;
+}
+
 static int file_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,
                       uint64_t *ret_count, struct sr_err *err)
 {
@@ -237,20 +254,15 @@ static int file_clean(struct sr_target *target, const char *prefix, uint64_t bef
     if (dir == NULL) {
         return sr_file_fail(err, "the directory");
     }
+    int status = SR_OK;
     for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        struct stat info;
-        struct sr_target_object object;
-        if (strncmp(entry->d_name, incoming, strlen(incoming)) != 0 ||
-            fstatat(dirfd(dir), entry->d_name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
-            continue;
-        }
-        sr_file_describe("", &info, &object);
-        if (object.modified_ms < before_ms && unlinkat(dirfd(dir), entry->d_name, 0) == 0) {
-            (*ret_count)++;
+        if (strncmp(entry->d_name, incoming, strlen(incoming)) == 0 &&
+            clean_file(dirfd(dir), entry->d_name, before_ms, ret_count) != 0 && errno != ENOENT) {
+            status = sr_file_fail(err, "remove an unfinished file");
         }
     }
     closedir(dir);
-    return SR_OK;
+    return status;
 }
 
 /* ---- Open ---- */

@@ -354,7 +354,7 @@ static const struct sr_target_kind s3_kind = {
     .head = sr_s3_head,
     .list = sr_s3_list,
     .remove = sr_s3_remove,
-    .reveal = sr_s3_reveal,
+    .list_versions = sr_s3_list_versions,
     .clean = sr_s3_clean,
 };
 

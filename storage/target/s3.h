@@ -141,10 +141,11 @@ int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, s
 int sr_s3_put_finish(struct sr_target_put *base, struct sr_target_object *ret, struct sr_err *err);
 void sr_s3_put_abort(struct sr_target_put *base);
 
-int sr_s3_reveal(struct sr_target *target, const char *prefix, const char *sample,
-                 struct sr_err *err);
-/* Remove the delete markers of all names that begin with @prefix. */
-int sr_s3_remove_markers(struct sr_s3 *s3, const char *prefix, struct sr_err *err);
+int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
+                        void *arg, struct sr_err *err);
+/* Whether the server confirms that versioning was never enabled for the bucket, or that it does not
+ * implement versioning. */
+bool sr_s3_is_unversioned(struct sr_s3 *s3);
 /* Remove all versions of @name, delete markers included. @ret_count: how many there were. */
 int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count,
                           struct sr_err *err);

@@ -29,6 +29,8 @@ struct page {
     size_t count, capacity;
     struct entry current;
     bool truncated;
+    bool lists_objects; /* the response is that of ListObjects */
+    bool is_no_such_upload;
     char next_key[SR_S3_TEXT_MAX];
     char next_id[SR_S3_TEXT_MAX];
 };
@@ -102,6 +104,8 @@ static int on_element(void *arg, const char *parent, const char *name, const cha
         on_field(&page->current, name, text);
     } else if (is_container(page, name)) {
         return keep_entry(page, err);
+    } else if (strcmp(name, "ListBucketResult") == 0) {
+        page->lists_objects = true;
     } else if (strcmp(name, "IsTruncated") == 0) {
         page->truncated = strcmp(text, "true") == 0;
     } else if (strcmp(name, "NextContinuationToken") == 0 || strcmp(name, "NextKeyMarker") == 0) {
@@ -132,6 +136,11 @@ static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, 
     sr_buf_close(query);
     page_clear(page);
     int status = sr_s3_request_run(s3, &request, err);
+    if (status == SR_NOT_FOUND) {
+        struct sr_s3_error error;
+        sr_s3_xml_error(sr_s3_answer(&request), &error);
+        page->is_no_such_upload = strcmp(error.code, "NoSuchUpload") == 0;
+    }
     if (status == SR_OK) {
         status = sr_s3_xml_read(sr_s3_answer(&request), on_element, page, err);
     }
@@ -217,40 +226,49 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
                                     .address = sr_s3_address(s3, name, (const char *)query.data)};
     sr_buf_close(&query);
     int status = sr_s3_request_run(s3, &request, err);
+    if (status == SR_FORMAT && request.exchange.answer.status == 400) {
+        status = sr_err_set(err, SR_REFUSED, "%s", request.err.text); /* MinIO: it is locked */
+    }
     sr_s3_request_close(&request);
     return status;
 }
 
-/* With @only_markers, @name is a prefix. */
-static int remove_listed(struct sr_s3 *s3, const char *name, bool only_markers, size_t *ret_count,
-                         struct sr_err *err)
+/* Read the page of versions that follows @page. @whole: the prefix within the bucket. */
+static int read_versions(struct sr_s3 *s3, const char *whole, struct page *page, struct sr_err *err)
 {
-    static const char *const containers[] = {"Version", "DeleteMarker", NULL};
+    struct sr_buf query = {0};
+    if (page->truncated) {
+        add_parameter(&query, "key-marker", page->next_key);
+    }
+    add_parameter(&query, "prefix", whole);
+    if (page->truncated) {
+        add_parameter(&query, "version-id-marker", page->next_id);
+    }
+    add_parameter(&query, "versions", "");
+    int status = read_page(s3, &query, page, err);
+    return status == SR_OK && page->lists_objects
+               ? sr_err_set(err, SR_FORMAT, "the server lists objects instead")
+               : status;
+}
+
+int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
+                        void *arg, struct sr_err *err)
+{
+    static const char *const containers[] = {"Version", NULL};
+    struct sr_s3 *s3 = sr_s3_of(target);
+    if (sr_s3_is_unversioned(s3)) {
+        return sr_s3_list(target, prefix, each, arg, err);
+    }
     struct page *page = sr_zalloc(sizeof(*page));
-    char *whole = full_prefix(s3, name);
-    page->containers = only_markers ? containers + 1 : containers;
+    char *whole = full_prefix(s3, prefix);
+    page->containers = containers;
     int status = SR_OK;
     unsigned pages = 0;
     do {
-        struct sr_buf query = {0};
-        if (page->truncated) {
-            add_parameter(&query, "key-marker", page->next_key);
-        }
-        add_parameter(&query, "prefix", whole);
-        if (page->truncated) {
-            add_parameter(&query, "version-id-marker", page->next_id);
-        }
-        add_parameter(&query, "versions", "");
-        status = read_page(s3, &query, page, err);
-        for (size_t i = 0; i < page->count && status == SR_OK; i++) {
-            const char *key = page->entries[i].key;
-            if ((only_markers ? strncmp(key, whole, strlen(whole)) : strcmp(key, whole)) == 0 &&
-                name_of(s3, key) != NULL) {
-                status = remove_version(s3, name_of(s3, key), page->entries[i].id, err);
-                *ret_count += status == SR_OK;
-            }
-        }
-    } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
+        status = ++pages < PAGES_MAX ? read_versions(s3, whole, page, err)
+                                     : sr_err_set(err, SR_FORMAT, "the list does not end");
+        status = status == SR_OK ? give(s3, page, prefix, each, arg, err) : status;
+    } while (status == SR_OK && page->truncated);
     page_clear(page);
     sr_free(page);
     sr_free(whole);
@@ -259,13 +277,25 @@ static int remove_listed(struct sr_s3 *s3, const char *name, bool only_markers, 
 
 int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count, struct sr_err *err)
 {
-    return remove_listed(s3, name, false, ret_count, err);
-}
-
-int sr_s3_remove_markers(struct sr_s3 *s3, const char *prefix, struct sr_err *err)
-{
-    size_t count = 0;
-    return remove_listed(s3, prefix, true, &count, err);
+    static const char *const containers[] = {"Version", "DeleteMarker", NULL};
+    struct page *page = sr_zalloc(sizeof(*page));
+    char *whole = full_prefix(s3, name);
+    page->containers = containers;
+    int status = SR_OK;
+    unsigned pages = 0;
+    do {
+        status = read_versions(s3, whole, page, err);
+        for (size_t i = 0; i < page->count && status == SR_OK; i++) {
+            if (strcmp(page->entries[i].key, whole) == 0) {
+                status = remove_version(s3, name, page->entries[i].id, err);
+                *ret_count += status == SR_OK;
+            }
+        }
+    } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
+    page_clear(page);
+    sr_free(page);
+    sr_free(whole);
+    return status;
 }
 
 /* ---- Unfinished uploads ---- */
@@ -290,7 +320,8 @@ static int clean_page(struct sr_s3 *s3, const struct page *page, uint64_t before
     for (size_t i = 0; i < page->count && status == SR_OK; i++) {
         const struct entry *entry = &page->entries[i];
         const char *name = name_of(s3, entry->key);
-        if (name != NULL && entry->when_ms != 0 && entry->when_ms < before_ms) {
+        if (name != NULL &&
+            (before_ms == UINT64_MAX || (entry->when_ms != 0 && entry->when_ms < before_ms))) {
             status = end_upload(s3, name, entry->id, err);
             *count += status == SR_OK;
         }
@@ -321,6 +352,8 @@ int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms
         status = read_page(s3, &query, page, err);
         if (status == SR_OK) {
             status = clean_page(s3, page, before_ms, ret_count, err);
+        } else if (page->is_no_such_upload) {
+            status = SR_OK; /* rclone: the bucket has never had an upload */
         }
     } while (status == SR_OK && page->truncated && ++pages < PAGES_MAX);
     page_clear(page);

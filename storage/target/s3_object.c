@@ -155,13 +155,29 @@ int sr_s3_head(struct sr_target *target, const char *name, struct sr_target_obje
 
 /* ---- Remove ---- */
 
+/* If versioning was enabled after the object was written, or is suspended, this request only adds a
+ * delete marker. The response then names a version, and all versions are removed. */
 static int remove_plainly(struct sr_s3 *s3, const char *name, struct sr_err *err)
 {
     struct sr_s3_request request = {.method = SR_HTTP_DELETE,
                                     .address = sr_s3_address(s3, name, "")};
+    size_t count = 0;
     int status = sr_s3_request_run(s3, &request, err);
+    bool is_hidden = status == SR_OK && request.exchange.answer.version[0] != 0;
     sr_s3_request_close(&request);
-    return status;
+    return is_hidden ? sr_s3_remove_versions(s3, name, &count, err) : status;
+}
+
+/* HEAD has not found @name. Unless a version is found, @err keeps that error. */
+static int remove_hidden(struct sr_s3 *s3, const char *name, struct sr_err *err)
+{
+    struct sr_err why = {0};
+    size_t count = 0;
+    int status = sr_s3_remove_versions(s3, name, &count, &why);
+    if (count == 0) {
+        return SR_NOT_FOUND;
+    }
+    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", why.text);
 }
 
 int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
@@ -172,7 +188,7 @@ int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
     size_t count = 0;
     int status = head(s3, name, &object, version, err);
     if (status != SR_OK) {
-        return status;
+        return status == SR_NOT_FOUND ? remove_hidden(s3, name, err) : status;
     }
     if (version[0] == 0) {
         return remove_plainly(s3, name, err);
@@ -187,12 +203,33 @@ int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
     return status;
 }
 
-int sr_s3_reveal(struct sr_target *target, const char *prefix, const char *sample,
-                 struct sr_err *err)
+/* ---- Versioning ---- */
+
+struct versioning {
+    bool is_configuration;
+    bool has_status; /* Enabled or Suspended */
+};
+
+static int on_versioning(void *arg, const char *parent, const char *name, const char *text,
+                         struct sr_err *err)
 {
-    struct sr_target_object object;
-    char version[SR_HTTP_VALUE_MAX];
-    int status = head(sr_s3_of(target), sample, &object, version, err);
-    return status == SR_OK && version[0] != 0 ? sr_s3_remove_markers(sr_s3_of(target), prefix, err)
-                                              : status;
+    struct versioning *found = arg;
+    (void)err;
+    found->is_configuration |= parent[0] == 0 && strcmp(name, "VersioningConfiguration") == 0;
+    found->has_status |= strcmp(name, "Status") == 0 && text[0] != 0;
+    return SR_OK;
+}
+
+bool sr_s3_is_unversioned(struct sr_s3 *s3)
+{
+    struct sr_s3_request request = {.method = SR_HTTP_GET,
+                                    .address = sr_s3_address(s3, NULL, "versioning=")};
+    struct versioning found = {0};
+    struct sr_err err = {0};
+    bool is = sr_s3_request_run(s3, &request, &err) == SR_OK
+                  ? sr_s3_xml_read(sr_s3_answer(&request), on_versioning, &found, &err) == SR_OK &&
+                        found.is_configuration && !found.has_status
+                  : request.exchange.answer.status == 501;
+    sr_s3_request_close(&request);
+    return is;
 }

@@ -92,7 +92,7 @@ int sr_s3_parts_take(struct sr_s3_put *put, struct sr_s3_part **ret, struct sr_e
         return status;
     }
     if (part->data == NULL) {
-        part->data = sr_try_alloc(put->s3->part_bytes);
+        part->data = sr_try_alloc(put->part_bytes);
         if (part->data == NULL) {
             return sr_err_set(err, SR_LIMIT, "no memory for a part");
         }

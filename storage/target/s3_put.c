@@ -230,10 +230,12 @@ int sr_s3_put_begin(struct sr_target *target, const char *name,
                     struct sr_err *err)
 {
     (void)name;
-    (void)options;
     (void)err;
     struct sr_s3_put *put = sr_zalloc(sizeof(*put));
     put->s3 = sr_s3_of(target);
+    put->part_bytes = options->single_request_bytes > put->s3->part_bytes
+                          ? options->single_request_bytes
+                          : put->s3->part_bytes;
     put->part_count = put->s3->parts_parallel + 1;
     *ret = &put->base;
     return SR_OK;
@@ -253,7 +255,7 @@ static int send_filled(struct sr_s3_put *put, struct sr_err *err)
 int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, struct sr_err *err)
 {
     struct sr_s3_put *put = (struct sr_s3_put *)base;
-    size_t whole = put->s3->part_bytes;
+    size_t whole = put->part_bytes;
     const uint8_t *at = data;
     int status = SR_OK;
     while (size > 0 && status == SR_OK) {

@@ -14,7 +14,7 @@
 struct sr_s3_part {
     bool used; /* filled or under way */
     unsigned number;
-    uint8_t *data; /* s3->part_bytes, kept for the next one */
+    uint8_t *data; /* part_bytes, kept for the next one */
     size_t size;
     struct sr_s3_request request;
 };
@@ -27,6 +27,7 @@ struct sr_s3_sent {
 struct sr_s3_put {
     struct sr_target_put base;
     struct sr_s3 *s3;
+    size_t part_bytes;
     char upload[SR_S3_TEXT_MAX]; /* "": everything fits into one part so far */
     struct sr_s3_part parts[SR_TARGET_PARTS_PARALLEL_MAX + 1];
     unsigned part_count; /* parts_parallel, and one that is being filled */

@@ -324,13 +324,15 @@ int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *
     return status;
 }
 
-int sr_target_reveal(struct sr_target *target, const char *prefix, const char *sample,
-                     struct sr_err *err)
+int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
+                            void *arg, struct sr_err *err)
 {
-    int status =
-        target->kind->reveal == NULL ? SR_OK : target->kind->reveal(target, prefix, sample, err);
+    if (target->kind->list_versions == NULL) {
+        return sr_target_list(target, prefix, each, arg, err);
+    }
+    int status = target->kind->list_versions(target, prefix, each, arg, err);
     return status == SR_OK ? SR_OK
-                           : sr_err_prefix(err, "%s: versions of %s", target->title, prefix);
+                           : sr_err_prefix(err, "%s: list versions of %s", target->title, prefix);
 }
 
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
@@ -338,8 +340,9 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
 {
     uint64_t now_ms = sr_clock_wall_ms();
     uint64_t count = 0;
+    uint64_t before_ms = now_ms > age_ms ? now_ms - age_ms : 0;
     int status =
-        target->kind->clean(target, prefix, now_ms > age_ms ? now_ms - age_ms : 0, &count, err);
+        target->kind->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms, &count, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "%s: clean", target->title);
         return status;

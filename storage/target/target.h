@@ -166,6 +166,9 @@ struct sr_target_put_options {
      * no lock. */
     uint64_t retain_until_ms;
     bool replace; /* otherwise SR_EXISTS when the name is taken */
+    /* Send an object of up to this size in one request, even if it exceeds part_bytes. A failure
+     * then leaves no parts, which some servers cannot list. 0: part_bytes. */
+    size_t single_request_bytes;
 };
 
 struct sr_target_put;
@@ -219,18 +222,20 @@ typedef int (*sr_target_each_cb)(void *arg, const struct sr_target_object *objec
 int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                    struct sr_err *err);
 
-/* Remove @name, with all its versions if the bucket keeps versions. SR_REFUSED: it is locked.
+/* As sr_target_list, but list every stored version, including those behind a delete marker. A name
+ * may repeat. Fails if the bucket may keep versions and the server does not list them. */
+int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
+                            void *arg, struct sr_err *err);
+
+/* Remove @name with all its versions, even if a delete marker hides it. SR_REFUSED: it is locked.
  * SR_NOT_FOUND: it does not exist. */
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err);
 
-/* In a bucket with versions, a plain delete only hides an object. Bring back those whose names
- * begin with @prefix. Does nothing if the object @sample shows that there are no versions. */
-int sr_target_reveal(struct sr_target *target, const char *prefix, const char *sample,
-                     struct sr_err *err);
 /* Remove what killed processes have left behind. On S3: unfinished uploads of objects whose names
  * begin with @prefix, if they began more than @age_ms ago; others may share the bucket. In a
  * directory: all unfinished files to which nobody has written for @age_ms, because their names do
- * not say whose they are. @ret_count may be NULL. */
+ * not say whose they are. An @age_ms of 0 removes all, regardless of any clock. @ret_count may be
+ * NULL. */
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
                     uint64_t *ret_count, struct sr_err *err);
 

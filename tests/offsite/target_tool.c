@@ -8,7 +8,7 @@
  *   get OBJECT FILE [OFFSET [SIZE]]
  *   head OBJECT | list PREFIX | remove OBJECT | probe | probe-writing | clean AGE_MS [PREFIX]
  *
- * NAME=VALUE: fields of struct sr_target_config; retain_until_ms and replace of a put;
+ * NAME=VALUE: fields of struct sr_target_config and struct sr_target_put_options;
  * regions_allowed with commas. Output: one line "object NAME SIZE MODIFIED_MS RETAIN_UNTIL_MS" for
  * each object, then "stats REQUESTS RETRIES SENT RECEIVED", then the name of the status, and on
  * the next line the sentence when it is not OK. Exit code 0, 1 when it failed, 2 for bad usage.
@@ -101,6 +101,8 @@ static bool set_number(struct tool *tool, const char *name, unsigned long long v
         config->virtual_host = value != 0;
     } else if (strcmp(name, "retain_until_ms") == 0) {
         tool->options.retain_until_ms = value;
+    } else if (strcmp(name, "single_request_bytes") == 0) {
+        tool->options.single_request_bytes = value;
     } else if (strcmp(name, "replace") == 0) {
         tool->options.replace = value != 0;
     } else {

@@ -138,6 +138,18 @@ static void test_abort_and_clean(void **state)
     assert_int_equal(sr_target_clean(target, "a/", 1800 * 1000, &count, &err), SR_OK);
     assert_int_equal(count, 1);
     assert_int_equal(count_entries(), 0);
+
+    /* An age of 0 does not depend on the file server's clock. */
+    fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
+    const struct timespec ahead[2] = {{.tv_sec = time(NULL) + 3600}, {.tv_sec = time(NULL) + 3600}};
+    assert_int_equal(futimens(fd, ahead), 0);
+    close(fd);
+    assert_int_equal(sr_target_clean(target, "a/", 0, &count, &err), SR_OK);
+    assert_int_equal(count_entries(), 0);
+    /* An entry that cannot be removed is an error. */
+    assert_int_equal(mkdir(path, 0700), 0);
+    assert_int_not_equal(sr_target_clean(target, "a/", 0, &count, &err), SR_OK);
+    assert_int_equal(rmdir(path), 0);
 }
 
 static int take(void *arg, const void *data, size_t size, struct sr_err *error)
