@@ -5,9 +5,13 @@
  */
 #include "node/datadir/create.h"
 
+#include <pwd.h>
 #include <stdio.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "node/consensus/core/log_begin.h"
 #include "node/datadir/joined.h"
 #include "storage/keys/seal.h"
@@ -68,6 +72,32 @@ static int write_identity(struct sr_create *create, const Strongroom__ClusterRec
 
 /* ---- Begin ---- */
 
+/* The login user ID survives sudo and su, so it names the person behind a service account. */
+static void describe_login(struct sr_audit_origin *origin)
+{
+    char login[64];
+    size_t used = strlen(origin->detail);
+    if (getlogin_r(login, sizeof(login)) == 0) {
+        (void)snprintf(origin->detail + used, sizeof(origin->detail) - used, " login=%s", login);
+    }
+}
+
+static struct sr_audit_origin origin_of(const struct sr_config *config)
+{
+    struct sr_audit_origin origin = {
+        .operation = "restore", .time_ms = sr_clock_wall_ms(), .starts_log = config->audit.enabled};
+    struct passwd account;
+    struct passwd *found = NULL;
+    char strings[4096];
+    (void)snprintf(origin.detail, sizeof(origin.detail), "uid=%u", (unsigned)getuid());
+    (void)getpwuid_r(getuid(), &account, strings, sizeof(strings), &found);
+    (void)snprintf(origin.actor, sizeof(origin.actor), "local:%.128s",
+                   found != NULL ? found->pw_name : origin.detail);
+    (void)gethostname(origin.host, sizeof(origin.host) - 1);
+    describe_login(&origin);
+    return origin;
+}
+
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
                     const struct sr_place *place, const Strongroom__ClusterRecord *before,
                     struct sr_err *err)
@@ -76,6 +106,7 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
                                  .place = place,
                                  .cluster_id = draw_id(),
                                  .member_id = draw_id(),
+                                 .origin = origin_of(config),
                                  .dir = {.lock_fd = -1}};
     char *data_dir = config->data_dir;
     if (snprintf(create->path, sizeof(create->path), "%s/new", place->work) >=
@@ -110,8 +141,8 @@ struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_creat
 
 /* ---- End ---- */
 
-static int read_point(const struct sr_create *create, struct sr_store_point *ret,
-                      struct sr_err *err)
+static int finish_state(const struct sr_create *create, struct sr_store_point *ret,
+                        struct sr_err *err)
 {
     struct sr_store_options options = {.dir = create->dir.state_path,
                                        .keyring = create->dir.keyring,
@@ -122,6 +153,7 @@ static int read_point(const struct sr_create *create, struct sr_store_point *ret
     struct sr_store *store = NULL;
     int status = sr_store_open(&options, &store, err);
     if (status == SR_OK) {
+        status = sr_audit_record_origin(store, &create->origin, err);
         sr_store_point(store, ret);
         sr_store_close(store);
     }
@@ -149,7 +181,7 @@ int sr_create_end(struct sr_create *create, struct sr_store_point *ret_point, st
 {
     sr_check(create->dir.lock_fd >= 0); /* begun, and not ended */
     struct sr_store_point point = {0};
-    int status = read_point(create, &point, err);
+    int status = finish_state(create, &point, err);
     if (status == SR_OK) {
         status = make_log(create, &point, err);
     }

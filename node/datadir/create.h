@@ -20,13 +20,15 @@
 #include "proto/cluster.pb-c.h"
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/audit_offline.h"
 
 struct sr_create {
     struct sr_config *config;
-    const struct sr_place *place; /* its final place */
-    char path[PATH_MAX];          /* the work directory where it is made */
-    uint64_t cluster_id;          /* drawn */
-    uint64_t member_id;           /* likewise */
+    const struct sr_place *place;  /* its final place */
+    char path[PATH_MAX];           /* the work directory where it is made */
+    uint64_t cluster_id;           /* drawn */
+    uint64_t member_id;            /* likewise */
+    struct sr_audit_origin origin; /* a "restore" by this process; the caller may amend it */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */
     struct sr_buf record;        /* the cluster record, packed; empty: the first leader makes it */
@@ -40,8 +42,8 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
                     struct sr_err *err);
 /* The options for the writer of the state. */
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);
-/* The state is complete: add a log that fits it, and move all of it into place. @ret_point: where
- * the node will start, without the configuration. */
+/* The state is complete: record its origin in the audit log, add a log that fits it, and move all
+ * of it into place. @ret_point: where the node will start, without the configuration. */
 int sr_create_end(struct sr_create *create, struct sr_store_point *ret_point, struct sr_err *err);
 /* If it is unfinished, it stays in place->work. */
 void sr_create_close(struct sr_create *create);

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/tree.h"
 #include "node/datadir/create.h"
@@ -57,7 +58,8 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
                    .configuration = {create->configuration.data, create->configuration.size},
                    .record = {create->record.data, create->record.size},
                    .revision_bump = restore->bump,
-                   .mark_compacted = restore->bump > 0},
+                   .mark_compacted = restore->bump > 0,
+                   .origin = create->origin},
         .stopping = restore->fetch->stopping,
         .progress = restore->staged,
         .arg = restore->arg};
@@ -65,6 +67,18 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
         stage.subjects.target = restore->targets.list[0];
     }
     return sr_stage_run(&stage, ret, err);
+}
+
+/* The account is only what this machine reports. The recovery key is what authorized the restore.
+ */
+static void describe_origin(const struct sr_restore *restore, struct sr_audit_origin *origin)
+{
+    const struct sr_recovery_private *key = restore->keys->recovery_private;
+    size_t used = strlen(origin->detail);
+    if (key != NULL) {
+        (void)snprintf(origin->detail + used, sizeof(origin->detail) - used,
+                       " recovery_key=%016" PRIx64, sr_get_u64(key->public_half.id));
+    }
 }
 
 /* Remove what an interrupted attempt has built. The archives that it fetched are still of use. */
@@ -87,6 +101,7 @@ int sr_restore_make(struct sr_restore *restore, struct sr_restored *ret, struct 
         status = sr_create_begin(&create, restore->config, restore->place, NULL, err);
     }
     if (status == SR_OK) {
+        describe_origin(restore, &create.origin);
         status = make_state(restore, &create, &made.result, err);
     }
     if (status == SR_OK) {

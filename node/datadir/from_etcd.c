@@ -14,15 +14,19 @@ int sr_from_etcd_make(struct sr_config *config, const struct sr_place *place, in
     struct sr_from_etcd made = {0};
     struct sr_store_point point = {0};
     int status = sr_create_begin(&create, config, place, NULL, err);
+    create.origin.operation = "import";
     if (status == SR_OK) {
         struct sr_import import = {
             .fd = fd,
             .without_digest = without_digest,
+            .patterns = config->erasure.subjects,
+            .pattern_count = config->erasure.subjects_count,
             .staged = {.writer = sr_create_writer_options(&create),
                        .configuration = {create.configuration.data, create.configuration.size},
                        .record = {create.record.data, create.record.size},
                        .revision_bump = bump,
-                       .mark_compacted = bump > 0}};
+                       .mark_compacted = bump > 0,
+                       .origin = create.origin}};
         status = sr_import_run(&import, &made.result, err);
     }
     if (status == SR_OK) {

@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 
 #include "storage/backup/archive.h"
+#include "storage/state/audit_offline.h"
 
 struct sr_staged;
 
@@ -36,8 +37,9 @@ struct sr_staged_options {
      * revision get an error, and throw their caches away. */
     bool mark_compacted;
     int64_t compact_revision; /* the new state is compacted here at least; -1, 0: it need not be */
-    struct sr_bytes subject_keys; /* opened (subject_keys.h); borrowed; empty: there are none */
-    bool drops_keyless;           /* as in struct sr_subject_source */
+    struct sr_bytes subject_keys;  /* opened (subject_keys.h); borrowed; empty: there are none */
+    bool drops_keyless;            /* as in struct sr_subject_source */
+    struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
     /* Set it from any thread: finish ends soon, with SR_CLOSED. NULL: never. */
     const atomic_bool *stopping;
 };

@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #include "base/secret.h"
+#include "storage/audit/keys.h"
 #include "storage/backup/staging_impl.h"
 #include "storage/keys/seal.h"
 #include "storage/mvcc/events.h"
@@ -24,7 +25,8 @@ struct sweep {
     struct sr_subject_patterns patterns;
     bool has_keyless; /* versions, live or not */
     struct sr_buf plain;
-    struct sr_buf doomed; /* names, each behind its size u16 */
+    struct sr_buf doomed;          /* names, each behind its size u16 */
+    struct sr_buf erased, keyless; /* the same names by cause, as keys of an audit entry */
 
     int64_t revision; /* the next version is at or after (revision, sub) */
     uint32_t sub;
@@ -87,6 +89,8 @@ static int look_at(struct sweep *sweep, const struct sr_events *event, struct sr
     if (status == SR_OK && live.mod_revision == event->version.mod_revision) {
         sr_buf_append_u16(&sweep->doomed, (uint16_t)event->key.size);
         sr_buf_append(&sweep->doomed, event->key.data, event->key.size);
+        sr_audit_keys_add(verdict == SR_KEY ? &sweep->keyless : &sweep->erased, SR_AUDIT_DELETE,
+                          event->key, (struct sr_bytes){0});
         sweep->staged->keyless += verdict == SR_KEY;
         sweep->staged->erased += verdict != SR_KEY;
     }
@@ -118,14 +122,13 @@ static int read_slice(struct sweep *sweep, struct sr_err *err)
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-/* Write what has changed, though the applied index has not. */
-static int save(struct sr_store *store, struct sr_err *err)
+static int audit_deletion(struct sweep *sweep, const char *cause, struct sr_buf *keys,
+                          struct sr_err *err)
 {
-    store->apply.subjects = sr_subjects_point(store->subjects);
-    sr_store_publish(store, store->apply.applied_index);
-    store->frozen_index = 0;
-    (void)sr_store_freeze(store, true);
-    return sr_store_flush(store, err);
+    int status = sr_audit_record_deletion(sweep->store, &sweep->staged->options.origin, cause,
+                                          (struct sr_bytes){keys->data, keys->size}, err);
+    sr_buf_clear(keys);
+    return status;
 }
 
 static int delete_doomed(struct sweep *sweep, struct sr_err *err)
@@ -143,7 +146,9 @@ static int delete_doomed(struct sweep *sweep, struct sr_err *err)
     }
     sr_buf_clear(&sweep->doomed);
     status = status == SR_OK ? sr_change_end(&change, err) : status;
-    return status == SR_OK ? save(sweep->store, err) : status;
+    status = status == SR_OK ? audit_deletion(sweep, "erased", &sweep->erased, err) : status;
+    status = status == SR_OK ? audit_deletion(sweep, "keyless", &sweep->keyless, err) : status;
+    return status == SR_OK ? sr_store_flush_offline(sweep->store, err) : status;
 }
 
 static int sweep_versions(struct sweep *sweep, struct sr_err *err)
@@ -165,7 +170,7 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
     }
     if (status == SR_OK && sweep->has_keyless) { /* a history with holes must not be read */
         sweep->store->apply.compact_revision = sweep->store->apply.revision;
-        status = save(sweep->store, err);
+        status = sr_store_flush_offline(sweep->store, err);
     }
     return status;
 }
@@ -187,7 +192,7 @@ static int begin_epoch(struct sweep *sweep, struct sr_err *err)
     if (status == SR_OK && error != SR_API_NONE) {
         status = sr_err_set(err, SR_CORRUPT, "%s", sr_api_error_text(error));
     }
-    return status == SR_OK ? save(sweep->store, err) : status;
+    return status == SR_OK ? sr_store_flush_offline(sweep->store, err) : status;
 }
 
 int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err)
@@ -200,6 +205,9 @@ int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err)
     }
     status = sr_pin_begin(store, &staged->pin, err);
     staged->pinned = status == SR_OK;
+    if (status == SR_OK) { /* its entry precedes those of the deletions */
+        status = sr_audit_record_origin(store, &staged->options.origin, err);
+    }
     if (status == SR_OK) {
         status = sweep_versions(&sweep, err);
     }
@@ -208,6 +216,8 @@ int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err)
     }
     sr_buf_wipe(&sweep.plain);
     sr_buf_wipe(&sweep.doomed);
+    sr_buf_wipe(&sweep.erased);
+    sr_buf_wipe(&sweep.keyless);
     if (status != SR_OK) {
         return status;
     }

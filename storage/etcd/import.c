@@ -22,6 +22,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/etcd/bolt_reader.h"
+#include "storage/etcd/import_subjects.h"
 #include "storage/etcd/layout.h"
 #include "storage/etcd/users.h"
 #include "storage/snapshot/format.h"
@@ -43,6 +44,7 @@ struct importing {
     struct sr_buf leases;  /* struct sr_lease of each */
     struct sr_buf users;   /* the packed record of users and roles; empty: there is none */
     struct sr_arena arena; /* one pair, unpacked */
+    struct etcd_subjects subjects;
     struct sr_buf chunk;
     struct sr_snapshot_position position; /* behind what was staged, with its counts */
 };
@@ -283,6 +285,9 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
         return SR_OK; /* `etcdutl snapshot restore --bump-revision` marks a revision like that */
     }
     status = check_pair(pair, meta->mod_revision, err);
+    if (status != SR_OK) {
+        return status;
+    }
     version.key = (struct sr_bytes){pair->key.data, pair->key.len};
     if (!meta->tombstone) {
         version.value = (struct sr_bytes){pair->value.data, pair->value.len};
@@ -290,8 +295,9 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
         meta->version = pair->version;
         meta->lease = pair->lease;
         meta->value_size = (uint32_t)pair->value.len;
+        etcd_subjects_encrypt(&importing->subjects, &version);
     }
-    return status == SR_OK ? add_version(importing, &version, err) : status;
+    return add_version(importing, &version, err);
 }
 
 static int stage_trailer(struct importing *importing, struct sr_err *err)
@@ -332,9 +338,14 @@ static int import_file(struct importing *importing, struct sr_staged_result *ret
     if (status == SR_OK) {
         status = survey(importing, err);
     }
+    if (status == SR_OK) {
+        status = etcd_subjects_open(&importing->subjects, importing->import, err);
+    }
     if (status != SR_OK) {
         return status;
     }
+    options->subject_keys =
+        (struct sr_bytes){importing->subjects.keys.data, importing->subjects.keys.size};
     options->from_cluster_id = CLUSTER_ID;
     options->compact_revision = importing->compact_revision;
     status = sr_staged_open(options, &importing->staged, err);
@@ -350,6 +361,7 @@ int sr_import_run(struct sr_import *import, struct sr_staged_result *ret, struct
     sr_arena_init(&importing.arena, SR_UNPACK_BYTES_MAX);
     int status = import_file(&importing, ret, err);
     sr_staged_close(importing.staged);
+    etcd_subjects_close(&importing.subjects);
     sr_bolt_reader_close(importing.reader);
     sr_arena_close(&importing.arena);
     sr_buf_wipe(&importing.chunk);

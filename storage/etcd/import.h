@@ -13,6 +13,9 @@ struct sr_import {
     int fd; /* of the file; the caller's */
     /* Take a file that has no SHA-256 at its end. Only `snapshot save` writes one. */
     bool without_digest;
+    /* Values below these subjects are encrypted. Valid, and without overlap (proto/subject.h). */
+    char *const *patterns;
+    size_t pattern_count;
     /* Where the state goes, and what becomes of it. The ids and bounds of archives are set here. */
     struct sr_staged_options staged;
 };

@@ -1,5 +1,5 @@
 strongroom_library(sr_state
-    SOURCES access.c access_check.c apply.c audit_apply.c audit_record.c audit_sign.c
+    SOURCES access.c access_check.c apply.c audit_apply.c audit_offline.c audit_record.c audit_sign.c
         backup_catalogue.c backup_change.c backup_draft.c
         backup_record.c backup_reseal.c backup_view.c backup_window.c cluster_alarms.c
         cluster_answer.c cluster_change.c cluster_check.c cluster_draft.c cluster_record.c

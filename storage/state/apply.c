@@ -30,7 +30,7 @@
 #include "storage/state/cluster_record.h"
 #include "storage/state/lease_access.h"
 
-static struct sr_applying *applying_of(struct sr_store *store)
+struct sr_applying *sr_applying_of(struct sr_store *store)
 {
     if (store->applying == NULL) {
         store->applying = sr_zalloc(sizeof(*store->applying));
@@ -88,10 +88,8 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
     bool wanted = sink != NULL && sink->wanted(sink->arg, command->origin);
     struct sr_outcome outcome = {
         .origin = command->origin, .sequence = command->sequence, .term = term};
-    int status = sr_audit_before(store, command, err);
-    if (status == SR_OK) {
-        status = sr_execute_once(store, command, wanted, &outcome, err);
-    }
+    sr_audit_before(store);
+    int status = sr_execute_once(store, command, wanted, &outcome, err);
     if (status == SR_OK) {
         status = sr_audit_after(store, command, outcome.error, err);
     }
@@ -204,7 +202,7 @@ int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, 
         return status;
     }
     uint64_t start_ns = sr_clock_monotonic_ns();
-    struct sr_applying *applying = applying_of(store);
+    struct sr_applying *applying = sr_applying_of(store);
     struct sr_err local = {0};
     status = apply_batch(store, data, size, sink, &local);
     if (status != SR_OK) {

@@ -24,6 +24,9 @@ struct sr_applying {
     size_t body_bytes; /* of all of them */
 };
 
+/* store->applying, which the first call allocates. */
+struct sr_applying *sr_applying_of(struct sr_store *store);
+
 /* ---- execute.c ---- */
 
 /* Execute @command, or find its first answer, and fill @outcome. @wanted: somebody on this node

@@ -43,8 +43,7 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
     return sr_statehash_end(applying->hash, store->apply.hash, err);
 }
 
-/* Keys that one entry cannot hold go into further ones. */
-static int add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err)
+int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err)
 {
     struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
     char continued[80];
@@ -67,30 +66,12 @@ static int add_entry(struct sr_store *store, struct sr_audit_entry *entry, struc
     }
 }
 
-/* The state came from a backup or a survivor. That is the first thing that the new cluster says. */
-static int add_restore(struct sr_store *store, uint64_t time_ms, struct sr_err *err)
-{
-    struct sr_audit_description description = {0};
-    uint64_t from = 0;
-    int status = sr_audit_inherit(store, &from, err);
-    sr_audit_detail(&description, "from_cluster", "%016" PRIx64, from);
-    sr_audit_detail(&description, "cluster", "%016" PRIx64, store->options.cluster_id);
-    struct sr_audit_entry entry = {.time_ms = time_ms,
-                                   .fields = {[SR_AUDIT_OPERATION] = sr_bytes_of("restore"),
-                                              [SR_AUDIT_OUTCOME] = sr_bytes_of("ok"),
-                                              [SR_AUDIT_DETAIL] = content_of(&description.detail)}};
-    status = status == SR_OK ? add_entry(store, &entry, err) : status;
-    sr_audit_description_close(&description);
-    return status;
-}
-
-int sr_audit_before(struct sr_store *store, const Strongroom__Command *command, struct sr_err *err)
+void sr_audit_before(struct sr_store *store)
 {
     struct sr_auditing *audit = &store->applying->audit;
     audit->is_on = has_fact(store, SR_AUDIT_ENABLED);
     audit->is_silent = false;
     sr_audit_description_clear(&audit->description);
-    return has_fact(store, SR_AUDIT_RESTORED) ? add_restore(store, command->wall_ms, err) : SR_OK;
 }
 
 /* An entry for an incremental backup would make the next one due. Only full ones date an entry of
@@ -226,5 +207,5 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     } else {
         take_command(&audit->description, command, error, entry.fields);
     }
-    return add_entry(store, &entry, err);
+    return sr_audit_add_entry(store, &entry, err);
 }

@@ -27,12 +27,15 @@ struct sr_auditing {
 /* ---- audit_apply.c ---- */
 
 /* Call these around each command. The second makes its entry. */
-int sr_audit_before(struct sr_store *store, const Strongroom__Command *command, struct sr_err *err);
+void sr_audit_before(struct sr_store *store);
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err);
 
 /* The command gets its @first answer again. That is no write, but the answer may have records. */
 void sr_audit_repeated(struct sr_store *store, const struct sr_outcome *first);
+
+/* Add @entry at the current revision. Keys that one entry cannot hold go into further ones. */
+int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err);
 
 /* End the block, if one is begun. No block goes beyond an entry of the Raft log. */
 int sr_audit_end_block(struct sr_store *store, struct sr_err *err);
@@ -49,7 +52,8 @@ const uint8_t *sr_audit_salt_key(struct sr_store *store);
 int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,
                     enum sr_api_error *ret_error, struct sr_err *err);
 
-/* Make the record this cluster's own. It was that of @ret_cluster_id. */
+/* Make the record this cluster's own. It was that of @ret_cluster_id; 0: there was none, and it is
+ * created with a random salt key. Not for apply, which must be deterministic. */
 int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "proto/level.h"
 #include "storage/audit/proof.h"
+#include "storage/keys/seal.h"
 #include "storage/mvcc/audit_table.h"
 #include "storage/state/apply_internal.h"
 #include "storage/state/audit.h"
@@ -98,7 +99,13 @@ int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr
 {
     Strongroom__V1__AuditRecord *record = unpack(store->parts[SR_PART_AUDIT]);
     *ret_cluster_id = record->cluster_id;
-    int status = install(store, *record, err);
+    Strongroom__V1__AuditRecord next = *record;
+    uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
+    if (next.salt_key.len == 0) {
+        sr_random_bytes(random, sizeof(random));
+        next.salt_key = (ProtobufCBinaryData){sizeof(random), random};
+    }
+    int status = install(store, next, err);
     sr_audit_record_free(record);
     return status;
 }

@@ -112,6 +112,7 @@ def test_through_a_lost_majority_and_new_members(there):
     cluster.wait_ready()
     assert len(verify(cluster, "--anchor", head)) == 2
     assert {"put", "restore", "cluster.add"} <= {entry["operation"] for entry in search(cluster, nodes=[new])}
+    assert search(cluster, "--operation", "restore", nodes=[new])[0]["certificate"].startswith("local:")
     cluster.strongroom("member", "remove", "n4", "--force")
     wait_for(lambda: status(cluster)["log"]["signed_by"] != signer, "another signing key")
     assert len(verify(cluster, "--signed-by", signer)) == 1

@@ -9,8 +9,10 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 import messages
 from cluster import free_port, wait_for
-from command import told
+from command import Command, told
+from erasing import PATTERN, erase, records, there  # noqa: F401
 from etcd import Etcd, etcdctl
+from investigator import Investigator
 
 KEYS = [b"%c/%d" % (letter, number) for letter in b"ab" for number in range(20)]
 
@@ -86,6 +88,38 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
     assert "permission denied" in refused.stderr
     assert "authentication failed" in one_node.etcdctl(
         "--user", "ann:wrong", "get", "a/1", check=False).stderr
+
+
+def test_imported_values_are_encrypted_by_subject(there):  # noqa: F811
+    """So an erasure reaches the imported history, and the backups of it."""
+    cluster = there.cluster
+    del cluster.nodes[1:]
+    [node] = cluster.nodes
+    with Etcd(there.path / "etcd") as etcd:
+        for key, value in (("person/1/a", "first-secret"), ("person/1/a", "second-secret"), ("person/2/a", "kept-secret"),
+                           ("person/2/empty", ""), ("other", "plain-value")):
+            etcd.etcdctl("put", key, value)
+        etcd.etcdctl("del", "person/2/empty")
+        etcd.etcdctl("snapshot", "save", there.path / "snapshot")
+    node.subjects = [PATTERN]
+    node.write_config()
+    told(cluster, "import", "--from", there.path / "snapshot", "--config", node.config_path)
+    cluster.start()
+    Command(cluster)("import", "-", stdin=b'{"key": "person/1/b", "value": "third-secret"}')
+    assert records(node, revision=2) == {b"person/1/a": b"first-secret"}
+    assert records(node, revision=5)[b"person/2/empty"] == b""
+    there.wait_shipped()
+    before = Investigator(there.key).read_target(there.target)
+    assert before.finds({"subject": b"-secret", "other": b"plain-value"}) == {"other"}
+    assert set(before.opens(b"person/1/")) == {b"first-secret", b"second-secret", b"third-secret"}
+
+    assert erase(cluster, "person/1/")["complete"]
+    assert records(node, revision=3) == {}
+    assert records(node) == {b"person/2/a": b"kept-secret", b"other": b"plain-value"}
+    assert node.stop() == 0
+    after = Investigator(there.key).read_target(there.target).read_node(node)
+    assert after.opens(b"person/1/") == {} and not after.finds({"subject": b"-secret"})
+    assert b"kept-secret" in after.opens(b"person/2/")
 
 
 def test_users_move_out_without_their_passwords(one_node, tmp_path):

@@ -2,16 +2,22 @@
 """Every call that observes or changes a record: it needs permission, and an audit entry names the record.
 
 Each row also runs right after its prefix was added to the audit policy, and before the audit has begun.
+The commands that import, export, or restore records have tables of their own.
 """
 
 import collections
 import contextlib
+import getpass
+import shutil
+import socket
 
 import grpc
 import messages as m
 import pytest
-from audited import configure, search, status, wait_on
+from audited import configure, search, status, verify, wait_on
 from cluster import PATIENCE_S, Cluster, wait_for
+from command import Command
+from erasing import erase, records, start_with_subjects, there  # noqa: F401
 from test_authorization import METHODS
 
 LEASE, MISSING_LEASE = 7, 8
@@ -146,3 +152,63 @@ def test_no_way_reads_before_the_audit_has_begun(tmp_path):
                 if way.reads:
                     expected = "not there yet" if way.method == "Watch/Watch" else "the audit has not begun"
                     assert expected in error_of(channel, way.method, way.request), way.name
+
+
+@pytest.mark.parametrize("words, use", [(["import", "-"], "put"), (["export", "person/file/"], "read")],
+                         ids=["import", "export"])
+def test_files_of_records_are_authorized_and_audited(guarded, words, use):
+    line = b'{"key": "person/file/1", "value": "x"}\n'
+    first = status(guarded)["log"]["last"]
+    ops = ["--cert", guarded.pki.path("ops.crt"), "--key", guarded.pki.path("ops.key")]
+    assert "permission denied" in Command(guarded).fails(1, *words, *ops, stdin=line)
+    Command(guarded)(*words, stdin=line)
+    found = {(entry["user"], entry["outcome"] in ("ok", "admitted"))
+             for entry in search(guarded, "--key", "person/file/1")
+             if entry["entry"] > first and use in [key["use"] for key in entry["keys"]]}
+    assert found == {("ops", False), ("app", True)}
+
+
+# The arguments that create a new cluster, and the entries about person/1/a that it then has. They are authorized by the
+# recovery key (test_restore.py) and by the role `export` (the table above).
+NEW_CLUSTERS = {
+    "import": (["import", "--from", "{path}/snapshot"], ["import"]),
+    "restore": (["restore", "--at", "{revision}"], ["put", "restore"]),
+    "restore to before an erasure": (["restore", "--at", "{revision}"], ["put", "restore", "restore.delete"]),
+    "restore without the keys": (["restore", "--at", "{revision}", "--drop-keyless"], ["put", "restore", "restore.delete"]),
+}
+
+
+@pytest.mark.parametrize("name", NEW_CLUSTERS)
+def test_a_new_cluster_records_the_account_and_what_was_deleted(there, name):  # noqa: F811
+    cluster = there.cluster
+    del cluster.nodes[1:]
+    [node] = cluster.nodes
+    configure([node])
+    start_with_subjects(cluster)
+    wait_on(cluster)
+    cluster.put("person/1/a", "x")
+    revision = there.wait_shipped()
+    if name == "import":
+        cluster.etcdctl("snapshot", "save", there.path / "snapshot")
+    if "erasure" in name:
+        assert erase(cluster, "person/1/")["complete"]
+    there.end()
+    if "without the keys" in name:
+        shutil.rmtree(there.target / "subjects")
+    words, expected = NEW_CLUSTERS[name]
+    source = [] if name == "import" else ["--from", there.url, "--recovery-key", there.key]
+    cluster.strongroom(*(word.format(path=there.path, revision=revision) for word in words), *source,
+                       "--config", node.config_path)
+    there.start()
+    wait_for(lambda: status(cluster)["policy"]["enabled"] and status(cluster)["log"], "the audit to begin")
+
+    entries = [entry for entry in search(cluster, "--key", "person/1/a") if entry["operation"] in expected]
+    assert [entry["operation"] for entry in entries] == expected
+    for entry in entries[name != "import":]:
+        assert (entry["certificate"], entry["address"]) == (f"local:{getpass.getuser()}", socket.gethostname())
+    if name != "import":
+        assert "recovery_key=" in entries[1]["detail"]
+    if expected[-1] == "restore.delete":
+        assert entries[-1]["detail"] == ("cause=erased" if "erasure" in name else "cause=keyless")
+    assert bool(records(node)) == (expected[-1] != "restore.delete")
+    verify(cluster)
