@@ -22,7 +22,7 @@ static void print_help(void)
           "The audit log says who did what. It is for administrators. With a FILE from export,\n"
           "search and verify need no node. Exits with 1 if the log is not whole, and says where.\n"
           "\n"
-          "    strongroom audit search --prefix person/4711/ --since 2026-01-01T00:00:00Z\n"
+          "    strongroom audit search --prefix person/4711/ --since 2026-01-01\n"
           "\n"
           "  search  print entries, the oldest first. Here --user and --key choose entries:\n"
           "          those of a user or certificate, and those whose key or range has a key\n"
@@ -34,7 +34,8 @@ static void print_help(void)
           "          configurations only ever add to what is recorded\n"
           "\n"
           "  --prefix PREFIX      entries about any key that begins so\n"
-          "  --since TIME         not before, as 2026-01-31T12:00:00Z\n"
+          "  --since TIME         not before, as 2026-01-31T12:00:00Z, or a day in UTC, as "
+          "2026-01-31\n"
           "  --until TIME         not after\n"
           "  --operation NAME     such as put, range, auth.login, or all of auth\n"
           "  --refused            only what was refused or has failed\n"
@@ -105,8 +106,9 @@ static int take_option(struct audit *audit, int option, char *value)
     case 's':
     case 't':
         return require(audit,
-                       sr_rfc3339_parse(value, option == 's' ? &query->since_ms : &query->until_ms),
-                       "--since and --until take a time like 2026-01-31T12:00:00Z");
+                       sr_rfc3339_parse_bound(value, option == 't',
+                                              option == 's' ? &query->since_ms : &query->until_ms),
+                       "--since and --until take a time like 2026-01-31T12:00:00Z, or a date");
     case 'O':
         query->operation = value;
         break;

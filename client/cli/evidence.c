@@ -41,7 +41,7 @@ static void print_help(void)
         "\n"
         "    strongroom evidence --prefix person/4711/ -o html > evidence.html\n"
         "\n"
-        "  --since TIME         list no events before, as 2026-01-31T12:00:00Z\n"
+        "  --since TIME         list no events before, as 2026-01-31T12:00:00Z or 2026-01-31\n"
         "  --record KEY         tell who touched this record\n"
         "  --prefix PREFIX      or any whose key begins so\n"
         "  --key-service NAME   state where kek_command gets the master keys; the page quotes it\n"
@@ -72,8 +72,8 @@ static int read_options(struct evidence *evidence, int argc, char **argv)
         } else if (option == 'K') {
             evidence->key_service = optarg;
             fault = optarg[0] == 0 ? "--key-service takes a name" : NULL;
-        } else if (option == 's' && !sr_rfc3339_parse(optarg, &query->since_ms)) {
-            fault = "--since takes a time like 2026-01-31T12:00:00Z";
+        } else if (option == 's' && !sr_rfc3339_parse_bound(optarg, false, &query->since_ms)) {
+            fault = "--since takes a time like 2026-01-31T12:00:00Z, or a date";
         } else if (option == 'r' || option == 'p') {
             fault = query->key != NULL ? "there can be one --record or --prefix" : NULL;
             query->key = optarg;

@@ -35,10 +35,10 @@ static const char page_head[] =
     "h3{margin:.9em 0 0;font-size:1em}p{margin:.3em 0}div{overflow-x:auto}\n"
     "table{border-collapse:collapse;font-size:.87em}th{background:#8882}\n"
     "th,td{border:1px solid #8886;padding:.2em .5em;text-align:left;vertical-align:top}\n"
-    "td{white-space:nowrap}.long{white-space:normal;overflow-wrap:anywhere;min-width:9em}\n"
+    ".long{overflow-wrap:anywhere;min-width:6em}\n"
     "b{font-size:13px;padding:.1em .5em;border-radius:.3em;color:#fff;background:#555}\n"
     ".ok{background:#17672e}.attention{background:#a8260f}\n"
-    "@media print{td,.long{white-space:normal;overflow-wrap:anywhere;min-width:0}\n"
+    "@media print{td,.long{overflow-wrap:anywhere;min-width:0}\n"
     "b{color:#000;background:none!important;border:1px "
     "solid}}\n"
     "</style>\n";

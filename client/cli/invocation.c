@@ -30,6 +30,7 @@ static const struct option options[] = {
     {"new-password-file", required_argument, NULL, 'p'},
     {"no-password", no_argument, NULL, 'P'},
     {"with-leased", no_argument, NULL, 'L'},
+    {"yes", no_argument, NULL, 'y'},
     {"ttl", required_argument, NULL, 't'},
     {"for", required_argument, NULL, 'w'},
     {"help", no_argument, NULL, 'h'},
@@ -82,10 +83,10 @@ static const char *take_option(struct invocation *call, int option, const char *
                    : "not a number above 0";
     case 't':
     case 'w':
-        return text_to_number(value, 1, WAIT_MAX,
-                              option == 't' ? &call->ttl_seconds : &call->wait_seconds)
+        return text_to_seconds(value, WAIT_MAX,
+                               option == 't' ? &call->ttl_seconds : &call->wait_seconds)
                    ? NULL
-                   : "not a number of seconds from 1 to 2000000";
+                   : "not a duration from 1 to 2000000 seconds, such as 90, 15m, or 1h";
     case 'l':
         return text_to_lease(value, &call->options.lease) ? NULL : "not a hexadecimal id";
     case 'R':
@@ -98,6 +99,9 @@ static const char *take_option(struct invocation *call, int option, const char *
         return NULL;
     case 'P':
         call->no_password = true;
+        return NULL;
+    case 'y':
+        call->is_confirmed = true;
         return NULL;
     case 'L':
         call->with_leased = true;
@@ -139,6 +143,7 @@ static int take_options(struct invocation *call, const struct action *action, co
 static const struct action *find_action(struct invocation *call, const struct action *actions)
 {
     char names[160] = "";
+    struct suggestion suggestion = {.word = call->word_count > 0 ? call->words[0] : ""};
     for (const struct action *action = actions; action->run != NULL; action++) {
         if (action->name == NULL) {
             return action;
@@ -150,6 +155,7 @@ static const struct action *find_action(struct invocation *call, const struct ac
             call->word_count--;
             return action;
         }
+        suggestion_add(&suggestion, "", action->name);
         size_t used = strlen(names);
         snprintf(names + used, sizeof(names) - used, "%s%s",
                  used == 0               ? ""
@@ -157,7 +163,8 @@ static const struct action *find_action(struct invocation *call, const struct ac
                                          : ", ",
                  action->name);
     }
-    output_failure(call->command, EXIT_USAGE, NULL, "say %s", names);
+    output_failure(call->command, EXIT_USAGE, suggestion.text[0] != 0 ? suggestion.text : NULL,
+                   "say %s", names);
     return NULL;
 }
 

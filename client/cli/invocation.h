@@ -27,6 +27,7 @@ struct invocation {
     int64_t wait_seconds; /* 0: not given */
     bool no_password;
     bool with_leased;
+    bool is_confirmed; /* --yes */
     struct strongroom *client;
     struct strongroom_stream *stream;       /* closed at the end */
     const struct strongroom_result *result; /* of the last call; freed at the end */

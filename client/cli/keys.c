@@ -3,13 +3,16 @@
  * strongroom get, put, del and range.
  */
 #include <inttypes.h>
+#include <unistd.h>
 
 #include "client/cli/input.h"
 #include "client/cli/invocation.h"
 #include "client/cli/records.h"
 #include "proto/limits.h"
 
-#define PAGE_RECORDS_MAX 100 /* with a higher --limit, the library chooses the size of pages */
+#define PAGE_RECORDS_MAX        100 /* with a higher --limit, the library chooses the size of pages */
+
+#define UNCONFIRMED_DELETES_MAX 100 /* in a script */
 
 #define READ_HELP                                                                                  \
     "  --revision N         read what was there at this revision\n"                                \
@@ -23,12 +26,24 @@ static void print_get_help(void)
           "\n"
           "Prints the value of a record. A pipe or file gets its bytes, and nothing else. On a\n"
           "terminal, what is not printable is escaped. Exits with 3 if there is no such record.\n"
-          "\n" READ_HELP REMOTE_HELP,
+          "\n"
+          "  --prefix             list all records whose keys begin with KEY, as `range` does\n"
+          "  --keys-only          with --prefix: leave the values out\n"
+          "  --limit N            with --prefix: list at most N records\n" READ_HELP REMOTE_HELP,
           stdout);
 }
 
+static int list_records(struct invocation *call);
+
 static int get_record(struct invocation *call)
 {
+    if (call->options.flags & STRONGROOM_PREFIX) {
+        return list_records(call);
+    }
+    if (call->options.limit > 0 || (call->options.flags & STRONGROOM_KEYS_ONLY)) {
+        return output_failure(call->command, EXIT_USAGE, NULL,
+                              "--keys-only and --limit need --prefix");
+    }
     struct strongroom *client = invocation_client(call);
     enum strongroom_code code =
         strongroom_get(client, invocation_word(call, 0), &call->options, invocation_result(call));
@@ -54,7 +69,8 @@ static int get_record(struct invocation *call)
 
 int command_get(int argc, char **argv)
 {
-    static const struct action actions[] = {{NULL, 1, 1, "revision stale", get_record}, {0}};
+    static const struct action actions[] = {
+        {NULL, 1, 1, "prefix keys-only limit revision stale", get_record}, {0}};
     return invocation_run(argc, argv, print_get_help, actions);
 }
 
@@ -118,6 +134,10 @@ static void print_del_help(void)
           "Deletes a record, or many in one step, and prints how many there were. None is no\n"
           "failure. An empty KEY is refused, so that an unset variable cannot delete everything.\n"
           "\n"
+          "Before it deletes a range, it counts the records. On a terminal it asks if there are\n"
+          "several. In a script, more than 100 need --yes.\n"
+          "\n"
+          "  --yes                delete a range without counting or asking\n"
           "  --prefix             all keys that begin with KEY\n"
           "  --from-key           KEY, and all keys after it\n"
           "  --end KEY            all keys up to this one, which is left out\n" WRITE_HELP
@@ -125,10 +145,50 @@ static void print_del_help(void)
           stdout);
 }
 
+/* Guards against `del person/$UNSET --prefix`. Returns an exit code. */
+static int confirm_range(struct invocation *call)
+{
+    struct strongroom *client = invocation_client(call);
+    struct strongroom_options options = {.flags = call->options.flags | STRONGROOM_COUNT_ONLY,
+                                         .end = call->options.end};
+    enum strongroom_code code =
+        strongroom_get(client, invocation_word(call, 0), &options, invocation_result(call));
+    if (code == STRONGROOM_DENIED) {
+        return output_failed_call(
+            call->command, call->result,
+            "counting the records needs read permission; --yes deletes without counting");
+    }
+    if (code != STRONGROOM_OK) {
+        return invocation_fail(call);
+    }
+    long long count = call->result->count;
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+        return count <= UNCONFIRMED_DELETES_MAX
+                   ? EXIT_DONE
+                   : output_failure(call->command, EXIT_USAGE, "check the key, and add --yes",
+                                    "the range has %lld records; none was deleted", count);
+    }
+    char answer[8] = "yes\n";
+    if (count > 1) {
+        fprintf(stderr, "Delete %lld records? [y/N] ", count);
+        *answer = fgets(answer, sizeof(answer), stdin) != NULL ? *answer : 'n';
+    }
+    return *answer == 'y' || *answer == 'Y'
+               ? EXIT_DONE
+               : output_failure(call->command, EXIT_FAILED, "check the key",
+                                "no record was deleted");
+}
+
 static int delete_records(struct invocation *call)
 {
     if (*call->words[0] == 0) {
         return output_failure(call->command, EXIT_USAGE, NULL, "the key is empty");
+    }
+    bool is_range = call->options.end.size > 0 ||
+                    (call->options.flags & (STRONGROOM_PREFIX | STRONGROOM_FROM_KEY)) != 0;
+    int code = is_range && !call->is_confirmed ? confirm_range(call) : EXIT_DONE;
+    if (code != EXIT_DONE) {
+        return code;
     }
     struct strongroom *client = invocation_client(call);
     if (strongroom_delete(client, invocation_word(call, 0), &call->options,
@@ -145,7 +205,7 @@ static int delete_records(struct invocation *call)
 int command_del(int argc, char **argv)
 {
     static const struct action actions[] = {
-        {NULL, 1, 1, "prefix from-key end fence repeat", delete_records}, {0}};
+        {NULL, 1, 1, "prefix from-key end yes fence repeat", delete_records}, {0}};
     return invocation_run(argc, argv, print_del_help, actions);
 }
 

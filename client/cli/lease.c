@@ -9,26 +9,27 @@
 
 static void print_help(void)
 {
-    fputs("usage: strongroom lease grant SECONDS [OPTION]...\n"
-          "       strongroom lease renew|keep-alive|get ID [OPTION]...\n"
-          "       strongroom lease revoke ID [--repeat ID] [OPTION]...\n"
-          "       strongroom lease list [OPTION]...\n"
-          "\n"
-          "When a lease ends, the records that were put with it are deleted. Exits with 3 if\n"
-          "there is no such lease.\n"
-          "\n"
-          "    strongroom put on-call/ann yes --lease \"$(strongroom lease grant 3600)\"\n"
-          "\n"
-          "  grant       make a lease, and print its id\n"
-          "  renew       let its time begin again\n"
-          "  keep-alive  renew it until interrupted. Exits with 6 if it ends all the same\n"
-          "  get         print the time that it has left, and its keys\n"
-          "  revoke      end it now\n"
-          "  list        print the ids of all leases\n"
-          "\n"
-          "  --repeat ID          after exit code 5: find out what became of that "
-          "write\n" REMOTE_HELP,
-          stdout);
+    fputs(
+        "usage: strongroom lease grant DURATION [OPTION]...\n"
+        "       strongroom lease renew|keep-alive|get ID [OPTION]...\n"
+        "       strongroom lease revoke ID [--repeat ID] [OPTION]...\n"
+        "       strongroom lease list [OPTION]...\n"
+        "\n"
+        "When a lease ends, the records that were put with it are deleted. Exits with 3 if\n"
+        "there is no such lease.\n"
+        "\n"
+        "    strongroom put on-call/ann yes --lease \"$(strongroom lease grant 1h)\"\n"
+        "\n"
+        "  grant       make a lease for a time such as 90 (seconds), 15m, 1h, or 7d; print its id\n"
+        "  renew       let its time begin again\n"
+        "  keep-alive  renew it until interrupted. Exits with 6 if it ends all the same\n"
+        "  get         print the time that it has left, and its keys\n"
+        "  revoke      end it now\n"
+        "  list        print the ids of all leases\n"
+        "\n"
+        "  --repeat ID          after exit code 5: find out what became of that "
+        "write\n" REMOTE_HELP,
+        stdout);
 }
 
 typedef enum strongroom_code lease_call(struct strongroom *client, int64_t lease,
@@ -57,8 +58,9 @@ static json_t *lease_json(const struct strongroom_result *result)
 static int grant_lease(struct invocation *call)
 {
     int64_t seconds = 0;
-    if (!text_to_number(call->words[0], 1, INT64_MAX, &seconds)) {
-        return output_failure(call->command, EXIT_USAGE, NULL, "SECONDS is not a number above 0");
+    if (!text_to_seconds(call->words[0], INT64_MAX, &seconds)) {
+        return output_failure(call->command, EXIT_USAGE, NULL,
+                              "DURATION is not a number of seconds, or a number with m, h, or d");
     }
     struct strongroom *client = invocation_client(call);
     call->options.flags = STRONGROOM_NO_RENEWAL;

@@ -7,6 +7,29 @@
 
 #include "client/cli/commands.h"
 #include "client/cli/output.h"
+#include "client/cli/text.h"
+
+void suggestion_add(struct suggestion *suggestion, const char *prefix, const char *name)
+{
+    size_t distance = text_distance(suggestion->word, name);
+    if (distance <= 2 && distance < strlen(name) &&
+        (suggestion->text[0] == 0 || distance < suggestion->distance)) {
+        suggestion->distance = distance;
+        snprintf(suggestion->text, sizeof(suggestion->text), "did you mean `%s%s`?", prefix, name);
+    }
+}
+
+static void advise_on_option(const char *given, const struct option *options)
+{
+    char name[32];
+    snprintf(name, sizeof(name), "%.*s", (int)strcspn(given, "="), given);
+    struct suggestion suggestion = {.word = name + strspn(name, "-")};
+    for (; optopt == 0 && options->name != NULL; options++) { /* optopt 0: an unknown long option */
+        suggestion_add(&suggestion, "--", options->name);
+    }
+    fprintf(stderr, "next: %s\n",
+            suggestion.text[0] != 0 ? suggestion.text : "--help lists the options");
+}
 
 int options_read(int argc, char **argv, const char *letters, const struct option *options)
 {
@@ -26,7 +49,7 @@ int options_read(int argc, char **argv, const char *letters, const struct option
         }
     }
     if (option == '?') {
-        fputs("next: --help lists the options\n", stderr);
+        advise_on_option(argv[optind - 1], options);
     }
     return option;
 }

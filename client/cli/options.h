@@ -7,6 +7,7 @@
 
 #include <getopt.h>
 #include <stdbool.h>
+#include <stddef.h>
 
 enum { OPTIONS_JSON = 0x1000 };
 /* For the table of a command that can print JSON. OUTPUT_HELP is for its help. */
@@ -20,6 +21,14 @@ int options_read(int argc, char **argv, const char *letters, const struct option
 /* The same. -h and --help, 'h' in @options, end the process with EXIT_DONE, after @print_help. So
  * call this before anything is open. */
 int options_next(int argc, char **argv, const struct option *options, void (*print_help)(void));
+/* Finds the name that a mistyped word is closest to. Initialize it with the word. */
+struct suggestion {
+    const char *word;
+    size_t distance;
+    char text[64]; /* "did you mean ...?"; empty: no name is close */
+};
+/* Consider @name, which is written with @prefix. */
+void suggestion_add(struct suggestion *suggestion, const char *prefix, const char *name);
 /* Whether @word is one of those in @text, which are set apart as in a usage: "a|b [c]". */
 bool options_has_word(const char *text, const char *word);
 

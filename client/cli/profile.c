@@ -32,7 +32,8 @@ static void print_help(void)
           "All profiles are in ~/.config/strongroom/profiles.json, or below XDG_CONFIG_HOME, or\n"
           "in the file that STRONGROOM_PROFILES names. It holds paths, and no secret.\n"
           "\n"
-          "  set     make a profile of the options that are given, or change these in it\n"
+          "  set     make a profile of the options that are given, or change these in it.\n"
+          "          If it is the only profile, it becomes the current one\n"
           "  use     make it the current one\n"
           "  delete  delete it\n"
           "  list    print all profiles\n"
@@ -129,6 +130,9 @@ static int edit_settings(struct invocation *call, json_t *file)
                    json_object_set_new(profile, option, setting_json(i, value)) != 0) {
             return output_failure(call->command, EXIT_USAGE, NULL, "--%s: not UTF-8", option);
         }
+    }
+    if (json_object_size(profiles) == 1) {
+        json_object_set_new(file, "current", json_string(name));
     }
     return EXIT_DONE;
 }

@@ -48,6 +48,13 @@ static bool is_error(const struct strongroom_result *answer, enum sr_api_error e
 /* The library's own advice is for programmers. */
 const char *sr_remote_advice(const struct strongroom_result *result)
 {
+    if (is_error(result, SR_API_ROOT_USER_NOT_FOUND)) {
+        return "create it with `strongroom user add root`, then run `strongroom user grant-role "
+               "root root`";
+    }
+    if (is_error(result, SR_API_ROOT_ROLE_NOT_FOUND)) {
+        return "run `strongroom user grant-role root root`";
+    }
     switch (result->code) {
     case STRONGROOM_OUTCOME_UNKNOWN:
         return "look whether the change is there, before you make it again";

@@ -277,13 +277,18 @@ static bool wait_for_one(struct visit *visit)
             visit->remote.advice = "the node goes on by itself: wait again";
         } else if (visit->remote.code != STRONGROOM_UNAVAILABLE &&
                    visit->remote.code != STRONGROOM_TIMEOUT) {
-            return false; /* otherwise it starts anew */
+            return false; /* otherwise it is restarting */
         }
         if (sr_clock_monotonic_ns() > visit->until_ns) {
             return false;
         }
-        if (strcmp(told.text, visit->err.text) != 0) {
-            told = visit->err;
+        struct sr_err progress = visit->err;
+        if (keys == NULL) {
+            sr_err_set(&progress, SR_AGAIN,
+                       "waiting for the node, which restarts to finish a rotation");
+        }
+        if (strcmp(told.text, progress.text) != 0) {
+            told = progress;
             output_result(NULL, "%s\n", told.text);
             (void)fflush(stdout);
         }

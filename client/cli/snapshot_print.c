@@ -248,7 +248,7 @@ static void print_signer(const Offsite *offsite)
     printf("signed by: %s\n", offsite->fingerprint);
     former_fingerprint(offsite->record, 0, former);
     if (*former != 0) {
-        printf("  since a member was removed, which has the key before, %s\n", former);
+        printf("  before the last key rotation: %s\n", former);
     }
 }
 

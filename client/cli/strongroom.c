@@ -9,6 +9,7 @@
 
 #include "base/secret.h"
 #include "client/cli/invocation.h"
+#include "client/cli/options.h"
 
 mode_t callers_umask;
 
@@ -126,6 +127,25 @@ int command_help(int argc, char **argv)
     return EXIT_DONE;
 }
 
+static int reject_command(const char *word)
+{
+    /* Names that other tools use. */
+    static const char *const synonyms[][2] = {
+        {"backup", "snapshot"}, {"delete", "del"}, {"rm", "del"},  {"list", "range"},
+        {"ls", "range"},        {"set", "put"},    {"cert", "pki"}};
+    struct suggestion suggestion = {.word = word};
+    for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++) {
+        suggestion.word = strcmp(word, synonyms[i][0]) == 0 ? synonyms[i][1] : suggestion.word;
+    }
+    for (const struct command *command = commands; command->name != NULL; command++) {
+        suggestion_add(&suggestion, "strongroom ", command->name);
+    }
+    const char *advice = suggestion.text[0] != 0 ? suggestion.text : NULL;
+    return output_failure("strongroom", EXIT_USAGE,
+                          *word == '-' ? "put options after the command" : advice,
+                          "unknown command: %s", word);
+}
+
 int main(int argc, char **argv)
 {
     callers_umask = umask(077);
@@ -144,9 +164,7 @@ int main(int argc, char **argv)
     const struct command *command =
         command_find(strcmp(argv[1], "--version") == 0 ? "version" : argv[1]);
     if (command == NULL) {
-        return output_failure("strongroom", EXIT_USAGE,
-                              *argv[1] == '-' ? "put options after the command" : NULL,
-                              "unknown command: %s", argv[1]);
+        return reject_command(argv[1]);
     }
     int code = command->run(argc - 1, argv + 1);
     if (code == EXIT_DONE && (fflush(stdout) != 0 || ferror(stdout))) {

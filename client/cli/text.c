@@ -77,6 +77,47 @@ bool text_to_number(const char *text, int64_t least, int64_t most, int64_t *ret)
     return errno == 0 && end != text && *end == 0 && *ret >= least && *ret <= most;
 }
 
+bool text_to_seconds(const char *text, int64_t most, int64_t *ret)
+{
+    static const char units[] = "smhd";
+    static const int64_t seconds[] = {1, 60, 3600, 86400};
+    char digits[24];
+    size_t size = strlen(text);
+    const char *unit = size > 0 ? strchr(units, text[size - 1]) : NULL;
+    int64_t factor = unit != NULL ? seconds[unit - units] : 1;
+    if (size >= sizeof(digits)) {
+        return false;
+    }
+    snprintf(digits, sizeof(digits), "%.*s", (int)size - (unit != NULL), text);
+    if (!text_to_number(digits, 1, most / factor, ret)) {
+        return false;
+    }
+    *ret *= factor;
+    return true;
+}
+
+size_t text_distance(const char *a, const char *b)
+{
+    size_t row[64];
+    size_t size = strlen(b);
+    if (size >= sizeof(row) / sizeof(row[0])) {
+        return SIZE_MAX;
+    }
+    for (size_t j = 0; j <= size; j++) {
+        row[j] = j;
+    }
+    for (; *a != 0; a++) {
+        size_t diagonal = row[0]++;
+        for (size_t j = 1; j <= size; j++) {
+            size_t replaced = diagonal + (*a != b[j - 1]);
+            size_t shifted = 1 + (row[j] < row[j - 1] ? row[j] : row[j - 1]);
+            diagonal = row[j];
+            row[j] = replaced < shifted ? replaced : shifted;
+        }
+    }
+    return row[size];
+}
+
 bool text_to_lease(const char *text, int64_t *ret)
 {
     size_t digits = strspn(text, "0123456789abcdefABCDEF");

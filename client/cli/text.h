@@ -21,6 +21,12 @@ void text_print(struct strongroom_bytes bytes, bool keeps_lines);
 const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS]);
 /* Read all of @text as a decimal number from @least to @most. False: it is none. */
 bool text_to_number(const char *text, int64_t least, int64_t most, int64_t *ret);
+/* Read all of @text as a duration from 1 to @most seconds: a number, optionally followed by s, m,
+ * h, or d. False: it is none. */
+bool text_to_seconds(const char *text, int64_t most, int64_t *ret);
+/* The number of characters to insert, delete, or replace to turn @a into @b (Levenshtein); SIZE_MAX
+ * if @b has more than 63. */
+size_t text_distance(const char *a, const char *b);
 /* Read all of @text as the hexadecimal id of a lease. False: it is none. */
 bool text_to_lease(const char *text, int64_t *ret);
 

@@ -6,13 +6,13 @@
  */
 #include <stdbool.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "client/cli/commands.h"
 #include "client/cli/members.h"
 #include "client/cli/options.h"
+#include "client/cli/text.h"
 
 #define DEFAULT_PATIENCE_S 600
 #define PATIENCE_MAX_S     (7 * 24 * 3600)
@@ -24,7 +24,7 @@ struct wait {
     struct sr_remote remote;
     struct sr_remote own; /* calls the member at its own client URLs */
     const char *member;
-    unsigned long patience_s;
+    int64_t patience_s;
     struct sr_err reason; /* why the member is not ready yet */
 };
 
@@ -89,7 +89,7 @@ static int ask_cluster(struct wait *wait)
 
 static int wait_until_ready(struct wait *wait)
 {
-    uint64_t end_ns = sr_clock_monotonic_ns() + wait->patience_s * UINT64_C(1000000000);
+    uint64_t end_ns = sr_clock_monotonic_ns() + (uint64_t)wait->patience_s * UINT64_C(1000000000);
     while (ask_cluster(wait) != SR_OK) {
         /* More tries with a wrong password would lock the user out. */
         if (sr_clock_monotonic_ns() > end_ns || wait->remote.code == STRONGROOM_UNAUTHENTICATED) {
@@ -111,9 +111,7 @@ static int parse_options(int argc, char **argv, struct wait *wait)
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         int code = sr_remote_option(&wait->remote, option, optarg);
         if (option == 'f') {
-            char *end = NULL;
-            wait->patience_s = strtoul(optarg, &end, 10);
-            if (end == optarg || *end != 0 || wait->patience_s > PATIENCE_MAX_S) {
+            if (!text_to_seconds(optarg, PATIENCE_MAX_S, &wait->patience_s)) {
                 fprintf(stderr, "strongroom member wait: --for: %s: not a number of seconds\n",
                         optarg);
                 return EXIT_USAGE;

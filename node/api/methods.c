@@ -159,6 +159,7 @@ static const struct service_method methods[] = {
      service_health_watch, ON_ANY | STREAM | OPEN},
 };
 #define METHOD_COUNT (sizeof(methods) / sizeof(methods[0]))
+_Static_assert(METHOD_COUNT < SR_RPC_METHODS_MAX, "each method needs a slot for its metrics");
 
 const struct service_method *service_method_of(const char *path)
 {

@@ -113,9 +113,7 @@ static void tell_renewed(struct sr_store *store)
     if (sr_store_backups(store, &offsite, NULL) == SR_OK &&
         offsite->public_key.len == SR_SIGNING_BYTES) {
         sr_fingerprint(offsite->public_key.data, fingerprint);
-        sr_log(SR_LOG_WARN, "steward",
-               "since a member was removed, archives are sealed and signed with other keys: note "
-               "the fingerprint",
+        sr_log(SR_LOG_WARN, "steward", "rotated the backup secret; record the new fingerprint",
                "fingerprint=%s", fingerprint);
     }
     strongroom__offsite_record__free_unpacked(offsite, NULL);

@@ -100,7 +100,7 @@ void sr_rpc_free(struct sr_rpc *rpc);
 
 /* ---- Metrics; any thread may read them ---- */
 
-#define SR_RPC_METHODS_MAX 64
+#define SR_RPC_METHODS_MAX 128
 #define SR_RPC_CODES       17
 struct sr_rpc_method_metrics {
     _Atomic(const char *) path; /* NULL: unused; unknown paths share "other" */

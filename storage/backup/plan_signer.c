@@ -161,8 +161,7 @@ static bool is_next(struct sr_planning *planning, const struct sr_manifest *mani
     add_line(planning, manifest, SR_PLAN_BY_SIGNER);
     sr_fingerprint(manifest->public_key, by);
     sr_plan_note(planning->plan,
-                 "since a member was removed, %s signs: there are changes by it, and no snapshot",
-                 by);
+                 "since a key rotation, %s signs: there are changes by it, and no snapshot", by);
     return true;
 }
 
@@ -217,7 +216,7 @@ static void warn_of_successor(struct sr_planning *planning, const struct sr_mani
     sr_fingerprint(manifest->public_key, by);
     sr_plan_note(
         planning->plan,
-        "WHAT WAS ASKED FOR IS OLD: a member was removed, and can still sign with that key; "
+        "WHAT WAS ASKED FOR IS OLD: that key was rotated, and a removed member may still have it; "
         "%s signs since. Compare this one with what the cluster said, and ask for it",
         by);
 }

@@ -132,3 +132,13 @@ bool sr_rfc3339_parse(const char *text, uint64_t *ret_ms)
     *ret_ms = (uint64_t)(seconds - offset) * 1000 + ms;
     return true;
 }
+
+bool sr_rfc3339_parse_bound(const char *text, bool is_end, uint64_t *ret_ms)
+{
+    char complete[SR_RFC3339_CHARS];
+    if (strlen(text) != strlen("2026-11-23")) {
+        return sr_rfc3339_parse(text, ret_ms);
+    }
+    snprintf(complete, sizeof(complete), "%.10sT%sZ", text, is_end ? "23:59:59.999" : "00:00:00");
+    return sr_rfc3339_parse(complete, ret_ms);
+}

@@ -40,7 +40,7 @@ def test_a_removed_member_cannot_open_later_backups(shipping):
     cluster.strongroom("member", "remove", gone.name, "--force")
     assert gone.wait_exit() == 3
     left = [node for node in cluster.nodes if node is not gone]
-    wait_for(lambda: any("sealed and signed with other keys" in node.log() for node in left),
+    wait_for(lambda: any("rotated the backup secret" in node.log() for node in left),
              "other keys")
     cluster.put("after", "2", nodes=left)
     cluster.strongroom("snapshot", "now", nodes=left)

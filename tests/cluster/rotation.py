@@ -29,7 +29,7 @@ def change_master_key(node, between=None):
 
 
 def wait_destroyed(cluster):
-    cluster.strongroom("key", "wait", "--for", str(PATIENCE_S - 5))
+    assert "refused" not in cluster.strongroom("key", "wait", "--for", str(PATIENCE_S - 5)).stdout
 
 
 def change_data_keys(cluster):

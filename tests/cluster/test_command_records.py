@@ -37,10 +37,34 @@ def test_ranges(sr):
     sr("import", "-", stdin=lines_of([("z/a", "1\t\n"), ("z/b", "2"), ("z/c", "3"), ("z0", "4")]))
     assert sr("range", "z/") == b"z/a\t1\\t\\n\nz/b\t2\nz/c\t3\n"
     assert sr("range", "z/", "--limit", "2", "--keys-only") == b"z/a\nz/b\n"
+    assert sr("get", "z/", "--prefix") == sr("range", "z/")
     assert sr("range", "z/b", "--end", "z/c") == b"z/b\t2\n"
     assert sr("range", "z/c", "--from-key", "--count") == b"2\n"
     assert sr.json("del", "z/", "--prefix")[0]["deleted"] == 3
     assert sr("range", "z/") == b"" and sr("range").endswith(b"z0\t4\n")
+
+
+def test_deleting_many_records_needs_confirmation(sr):
+    sr("import", "-", stdin=lines_of((f"many/{i}", "") for i in range(101)))
+    assert "101 records" in sr.fails(2, "del", "many/", "--prefix")
+    assert "101 records" in sr.fails(2, "del", "many/", "--end", "many0")
+    for answer, code, left in (("\n", 1, b"101\n"), ("y\n", 0, b"89\n")):
+        with sr.terminal("del", "many/1", "--prefix") as terminal:
+            terminal.expect("Delete 12 records?")
+            terminal.type(answer)
+            terminal.finish(code)
+        assert sr("range", "many/", "--count") == left
+    sr("import", "-", stdin=lines_of((f"many/{i}", "") for i in range(101)))
+    assert sr.json("del", "many/", "--prefix", "--yes")[0]["deleted"] == 101
+
+
+def test_durations_have_units(sr):
+    for text, seconds in (("90", 90), ("90s", 90), ("15m", 900), ("1h", 3600), ("7d", 604800)):
+        assert sr.json("lease", "grant", text)[0]["ttl_seconds"] == seconds
+
+
+def test_enabling_authentication_says_how_to_create_root(sr):
+    assert "strongroom user add root" in sr.fails(1, "auth", "enable")
 
 
 def test_a_terminal_gets_a_table(sr):
@@ -77,7 +101,7 @@ def test_txn(sr):
 
 
 @pytest.mark.parametrize("words, says", [
-    (["get"], "too few"), (["get", "a", "--prefix"], "does not take"), (["get", "a", "--what"], "--what"),
+    (["get"], "too few"), (["get", "a", "--from-key"], "does not take"), (["get", "a", "--what"], "--what"),
     (["get", "a", "-o", "xml"], "no such format"), (["get", "a", "--revision", "1x"], "--revision"),
     (["del", "", "--prefix"], "empty"), (["del", "a", "--prefix", "--from-key"], "exclude"),
     (["put", "a", "b", "--repeat", "12"], "--repeat"), (["put", "a", "b", "--fence"], "strongroom lock"),
@@ -85,6 +109,9 @@ def test_txn(sr):
     (["lease"], "say grant, renew"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
     (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"), (["txn"], "empty"),
     (["txn", *["get", "a"] * 129], "128"), (["import"], "FILE"), (["import", "/dev/zero"], "10 MiB"),
+    (["stauts"], "did you mean `strongroom status`?"), (["backup"], "did you mean `strongroom snapshot`?"),
+    (["lease", "revok"], "did you mean `revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
+    (["lease", "grant", "1w"], "DURATION"), (["lease", "grant", "h"], "DURATION"), (["get", "a", "--limit", "1"], "--prefix"),
 ])
 def test_mistakes(sr, words, says):
     assert says in sr.fails(2, *words)
@@ -173,7 +200,7 @@ def test_export_and_import(sr, tmp_path):
     assert "exists" in sr.fails(1, "export", "--file", file)
     with sr.start("export", "e/") as export:  # it waits for us, and stays at its revision
         first = next_line(export)
-        [deleted] = sr.json("del", "e/", "--prefix")
+        [deleted] = sr.json("del", "e/", "--prefix", "--yes")
         assert f"{first}\n".encode() + export.stdout.read() == file.read_bytes()
     assert re.search(r"% imported \d+ of 3002", sr.shown("import", file))
     assert content() == before and sr("get", b"e/\xff") == large

@@ -84,6 +84,16 @@ static void test_there_and_back(void **state)
     }
 }
 
+static void test_a_date_bounds_a_day(void **state)
+{
+    uint64_t ms = 0;
+    (void)state;
+    assert_true(sr_rfc3339_parse_bound("1970-01-02", false, &ms) && ms == 86400000);
+    assert_true(sr_rfc3339_parse_bound("1970-01-02", true, &ms) && ms == 2 * 86400000 - 1);
+    assert_true(sr_rfc3339_parse_bound("1970-01-01T00:00:01Z", true, &ms) && ms == 1000);
+    assert_false(sr_rfc3339_parse_bound("2026-02-30", false, &ms));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -91,6 +101,7 @@ int main(void)
         cmocka_unit_test(test_what_is_a_time),
         cmocka_unit_test(test_what_is_none),
         cmocka_unit_test(test_there_and_back),
+        cmocka_unit_test(test_a_date_bounds_a_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
