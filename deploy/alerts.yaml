@@ -231,6 +231,20 @@ groups:
           summary: The audit was switched off.
           description: "{{ $labels.member }} of {{ $labels.cluster }} kept an audit log within the last day, and keeps none now."
           runbook_url: "docs/operations/alerts.md#strongroomauditswitchedoff"
+      - alert: StrongroomErasureBurst
+        expr: max by (cluster, cluster_id) (increase(strongroom_erasure_requests_total[1h]) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 10
+        labels: {severity: critical}
+        annotations:
+          summary: Many erasures were requested.
+          description: "{{ $labels.cluster }} received more than 10 erasure requests within an hour."
+          runbook_url: "docs/operations/alerts.md#strongroomerasureburst"
+      - alert: StrongroomManySubjectsHidden
+        expr: max by (cluster, cluster_id) (strongroom_hidden_subjects * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 100
+        labels: {severity: warning}
+        annotations:
+          summary: Many erasures are in their grace period.
+          description: "{{ $labels.cluster }} will destroy the keys of {{ $value }} subjects."
+          runbook_url: "docs/operations/alerts.md#strongroommanysubjectshidden"
       - alert: StrongroomErasureOpen
         expr: max by (cluster, cluster_id) (strongroom_erasures_pending * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1d

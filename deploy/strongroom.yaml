@@ -259,6 +259,10 @@ image:
 # cluster keeps a pattern for ever once any node has named it.
 erasure:
   subjects: [] # such as ["person/*/"]
+  # An erased subject is hidden at once. Its key is destroyed after this time, or when a second name in
+  # cluster.administrators confirms. Until then the erasure can be canceled. With 0, one administrator can
+  # make all backups of all subjects unreadable in seconds. Use the same value on every node.
+  grace_period_ms: 604800000
 
 # Log lines go to standard error: times, members, causes; never keys, values or secrets.
 log:

@@ -168,6 +168,16 @@ enum sr_grpc_code {
     X(SUBJECT_PATTERN, INVALID_ARGUMENT,                                                           \
       "strongroom: erasure.subjects: a pattern overlaps another, or there are more than 16")       \
     X(ERASURE_INVALID, INVALID_ARGUMENT, "strongroom: an impossible change of the subjects")       \
+    X(SUBJECT_HIDDEN, FAILED_PRECONDITION, "strongroom: key: its subject is being erased")         \
+    X(SUBJECT_NOT_HIDDEN, FAILED_PRECONDITION,                                                     \
+      "strongroom: subject: it has no erasure in its grace period")                                \
+    X(SUBJECT_TOO_LARGE, FAILED_PRECONDITION,                                                      \
+      "strongroom: subject: its records exceed 128 MiB: delete some, then erase it")               \
+    X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED,                                                         \
+      "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
+    X(SECOND_PERSON, PERMISSION_DENIED,                                                            \
+      "strongroom: an erasure is confirmed by a name in cluster.administrators other than its "    \
+      "requester")                                                                                 \
     X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \
       "strongroom: the key was written during its release and was not deleted: try again")         \
     X(STREAM_SORT, UNIMPLEMENTED, "RangeStream does not support custom sort orders")               \

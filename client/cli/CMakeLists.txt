@@ -2,7 +2,7 @@
 add_executable(strongroom
     audit.c audit_actions.c audit_log.c audit_search.c
     auth.c certificate.c check.c completion.c debug.c debug_sources.c debug_stacks.c
-    dev.c dev_node.c drill.c erase.c export.c help.c import.c import_records.c
+    dev.c dev_node.c drill.c erase.c erase_print.c export.c help.c import.c import_records.c
     evidence.c evidence_access.c evidence_answer.c evidence_audit.c evidence_keys.c evidence_print.c
     evidence_resilience.c
     check_disk.c init.c init_files.c record_policy.c dev_users.c

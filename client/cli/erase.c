@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom erase: erases a subject, and waits until all members and targets have destroyed its
- * key. See docs/operations/erasure.md.
+ * strongroom erase: requests, cancels, or confirms the erasure of a subject, and waits until that
+ * has reached all members and targets. See docs/operations/erasure.md.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "client/cli/commands.h"
+#include "client/cli/erase_print.h"
 #include "client/cli/options.h"
 #include "client/cli/output.h"
 #include "client/cli/remote.h"
@@ -22,7 +23,14 @@
 #define SERVICE "/strongroom.v1.Erasure/"
 #define POLL_MS 200
 
-enum { OPTION_REASON = 0x200, OPTION_YES, OPTION_WAIT, OPTION_STATUS };
+enum {
+    OPTION_REASON = 0x200,
+    OPTION_YES,
+    OPTION_WAIT,
+    OPTION_STATUS,
+    OPTION_CANCEL,
+    OPTION_CONFIRM
+};
 
 struct erase {
     struct sr_remote remote;
@@ -30,6 +38,8 @@ struct erase {
     char *reason;
     bool is_sure;
     bool only_status;
+    bool cancels;
+    bool confirms;
     int64_t wait_seconds;
     const Strongroom__V1__ErasureStatusResponse *status; /* the last one */
     struct sr_err err;
@@ -39,20 +49,27 @@ static void print_help(void)
 {
     fputs(
         "usage: strongroom erase SUBJECT --reason TEXT [OPTION]...\n"
+        "       strongroom erase SUBJECT --cancel --reason TEXT [OPTION]...\n"
+        "       strongroom erase SUBJECT --confirm --reason TEXT [OPTION]...\n"
         "       strongroom erase --status [OPTION]...\n"
         "\n"
-        "Deletes the records of a subject, such as person/4711/, and destroys the key that their\n"
-        "values are sealed with. Then nobody can read them in history, logs or backups.\n"
-        "This cannot be undone. Backups keep the names of the records, and values that were\n"
-        "written before erasure.subjects had their pattern.\n"
+        "Hides the records of a subject, such as person/4711/. After erasure.grace_period_ms\n"
+        "(default: 7 days), or when a second administrator confirms, they are deleted and the key\n"
+        "of their values is destroyed. That cannot be undone, and it reaches all backups.\n"
+        "Backups keep the names of the records, and values that were written before\n"
+        "erasure.subjects had their pattern.\n"
         "\n"
-        "Exits with 5 if a member or a target still has the key when the time is over. The\n"
-        "cluster goes on by itself.\n"
+        "Exits with 5 if the change has not reached all members and targets when the time is "
+        "over.\n"
+        "The cluster continues by itself.\n"
         "\n"
+        "  --cancel             make a hidden subject visible again\n"
+        "  --confirm            destroy the key of a hidden subject now; not for its requester\n"
         "  --reason TEXT        why; it goes into the audit log, and stays there\n"
         "  --yes                do not ask\n"
         "  --wait SECONDS       how long to wait for completion (default 120). 0: not at all\n"
-        "  --status             print the patterns, and how far erasures are\n" REMOTE_HELP,
+        "  --status             print patterns, open erasures, and backups with readable "
+        "copies\n" REMOTE_HELP,
         stdout);
 }
 
@@ -67,6 +84,12 @@ static int take_option(struct erase *erase, int option)
         return EXIT_DONE;
     case OPTION_STATUS:
         erase->only_status = true;
+        return EXIT_DONE;
+    case OPTION_CANCEL:
+        erase->cancels = true;
+        return EXIT_DONE;
+    case OPTION_CONFIRM:
+        erase->confirms = true;
         return EXIT_DONE;
     case OPTION_WAIT:
         return text_to_number(optarg, 0, 86400, &erase->wait_seconds)
@@ -84,6 +107,8 @@ static int parse_options(int argc, char **argv, struct erase *erase)
                                             {"yes", no_argument, NULL, OPTION_YES},
                                             {"wait", required_argument, NULL, OPTION_WAIT},
                                             {"status", no_argument, NULL, OPTION_STATUS},
+                                            {"cancel", no_argument, NULL, OPTION_CANCEL},
+                                            {"confirm", no_argument, NULL, OPTION_CONFIRM},
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     for (int option; (option = options_next(argc, argv, options, print_help)) != -1;) {
@@ -94,6 +119,10 @@ static int parse_options(int argc, char **argv, struct erase *erase)
     if (erase->only_status ? optind < argc : optind + 1 != argc || erase->reason == NULL) {
         return output_failure(COMMAND, EXIT_USAGE, NULL,
                               "it takes one SUBJECT and --reason TEXT, or --status");
+    }
+    if (erase->only_status + erase->cancels + erase->confirms > 1) {
+        return output_failure(COMMAND, EXIT_USAGE, NULL,
+                              "--status, --cancel, and --confirm exclude each other");
     }
     erase->subject = argv[optind];
     return EXIT_DONE;
@@ -114,67 +143,6 @@ static bool ask_status(struct erase *erase)
     return erase->status != NULL;
 }
 
-/* ---- Printing: people get lines at once, and programs one object at the end ---- */
-
-static json_t *tell_holders(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; status != NULL && i < status->n_holders; i++) {
-        const Strongroom__V1__KeyHolder *holder = status->holders[i];
-        const char *kind = holder->is_target ? "target" : "member";
-        bool is_done = holder->destroyed >= number;
-        json_array_append_new(list, json_pack("{ss ss sb ss}", "kind", kind, "name", holder->name,
-                                              "destroyed", is_done, "problem", holder->problem));
-        output_result(NULL, "  %s %-12s %s%s%s\n", kind, holder->name,
-                      is_done ? "has no erased key" : "MAY STILL HAVE AN ERASED KEY",
-                      holder->problem[0] != 0 ? ": " : "", holder->problem);
-    }
-    return list;
-}
-
-static json_t *tell_entry(const char *word, const Strongroom__ErasureEntry *entry)
-{
-    struct strongroom_bytes subject = {(const char *)entry->subject.data, entry->subject.len};
-    if (!output_is_json()) {
-        printf("%s ", word);
-        text_print(subject, false);
-        printf(": erasure %" PRIu64 ", %" PRIu64 " records deleted at revision %" PRId64 "\n",
-               entry->number, entry->records, entry->revision);
-        (void)fflush(stdout);
-    }
-    return text_to_json(json_pack("{sI sI sI sI sb}", "number", (json_int_t)entry->number,
-                                  "records", (json_int_t)entry->records, "revision",
-                                  (json_int_t)entry->revision, "time_ms",
-                                  (json_int_t)entry->time_ms, "had_key", entry->had_key),
-                        "subject", subject);
-}
-
-static int tell_status(const Strongroom__V1__ErasureStatusResponse *status)
-{
-    const Strongroom__ErasureRecord *record = status->record;
-    json_t *patterns = json_array();
-    json_t *pending = json_array();
-    for (size_t i = 0; i < record->n_patterns; i++) {
-        const Strongroom__SubjectPattern *pattern = record->patterns[i];
-        json_array_append_new(patterns, json_pack("{ss sI}", "pattern", pattern->text,
-                                                  "after_revision", (json_int_t)pattern->revision));
-        output_result(NULL, "pattern %s: values after revision %" PRId64 " are sealed\n",
-                      pattern->text, pattern->revision);
-    }
-    output_result(NULL, "%s%" PRIu64 " subjects, %" PRIu64 " erasures, %" PRIu64 " complete\n",
-                  record->n_patterns == 0 ? "no node has erasure.subjects: " : "", status->subjects,
-                  record->erasures, record->completed);
-    for (size_t i = 0; i < record->n_pending; i++) {
-        json_array_append_new(pending, tell_entry("pending", record->pending[i]));
-    }
-    output_result(json_pack("{so sI sI sI so so}", "patterns", patterns, "subjects",
-                            (json_int_t)status->subjects, "erasures", (json_int_t)record->erasures,
-                            "completed", (json_int_t)record->completed, "pending", pending,
-                            "holders", tell_holders(status, record->erasures)),
-                  "");
-    return EXIT_DONE;
-}
-
 /* ---- Erasing ---- */
 
 /* Say what this erasure cannot reach. False: no pattern names the subject. */
@@ -188,11 +156,12 @@ static bool tell_limits(const Strongroom__ErasureRecord *record, const char *sub
     if (at == record->n_patterns) {
         return false;
     }
-    if (record->patterns[at]->revision > 1) {
-        output_warning("values that were written up to revision %" PRId64
-                       " are older than the pattern: they stay in the history until it is "
-                       "compacted, and in backups until these expire",
-                       record->patterns[at]->revision);
+    if (record->patterns[at]->is_late) {
+        output_warning(
+            "values that were written up to revision %" PRId64
+            " are older than the pattern. If the subject has any, destroying its key "
+            "compacts the history of ALL records, and backups keep them until they expire",
+            record->patterns[at]->revision);
     }
     for (size_t i = 0; i < record->n_former_clusters; i++) {
         output_warning("this cluster was made from cluster %016" PRIx64
@@ -208,12 +177,53 @@ static bool is_confirmed(const char *subject)
     if (isatty(STDIN_FILENO) != 1) {
         return false;
     }
-    fputs("No backup can bring these records back. Type the subject again: ", stderr);
+    fputs("Once their key is destroyed, no backup can bring these records back.\nType the subject "
+          "again: ",
+          stderr);
     if (fgets(line, sizeof(line), stdin) == NULL) {
         return false;
     }
     line[strcspn(line, "\n")] = 0;
     return strcmp(line, subject) == 0;
+}
+
+/* Whether a restore from any target sees the request or cancellation of @key_epoch. */
+static bool targets_have(const Strongroom__V1__ErasureStatusResponse *status, uint32_t key_epoch)
+{
+    size_t missing = 0;
+    for (size_t i = 0; i < status->n_holders; i++) {
+        missing += status->holders[i]->is_target;
+        for (size_t k = 0; status->holders[i]->is_target && k < status->record->n_targets; k++) {
+            const Strongroom__ErasureTarget *target = status->record->targets[k];
+            missing -= strcmp(target->name, status->holders[i]->name) == 0 &&
+                       target->key_epoch >= key_epoch;
+        }
+    }
+    return missing == 0;
+}
+
+static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result)
+{
+    uint64_t until_ns =
+        sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
+    bool is_uploaded = false;
+    while (!(is_uploaded = ask_status(erase) && targets_have(erase->status, key_epoch)) &&
+           sr_clock_monotonic_ns() < until_ns) {
+        (void)usleep(POLL_MS * 1000);
+    }
+    json_object_set_new(result, "uploaded", json_boolean(is_uploaded));
+    json_object_set_new(result, "complete", json_false());
+    output_result(
+        result, "%s",
+        erase->cancels
+            ? ""
+            : "until then, --cancel undoes this, and a second administrator can --confirm it\n");
+    if (is_uploaded || erase->wait_seconds == 0) {
+        return EXIT_DONE;
+    }
+    return output_failure(
+        COMMAND, EXIT_UNKNOWN, "`" COMMAND " --status` prints the problems of targets",
+        "this is in effect, but has not reached all backup targets: a restore would undo it");
 }
 
 static int await_completion(struct erase *erase, uint64_t number, json_t *result)
@@ -225,7 +235,8 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
            sr_clock_monotonic_ns() < until_ns) {
         (void)usleep(POLL_MS * 1000);
     }
-    json_object_set_new(result, "holders", tell_holders(erase->status, number));
+    json_object_set_new(result, "holders", erase_print_holders(erase->status, number));
+    json_object_set_new(result, "readable_backups", erase_print_readable(erase->status));
     json_object_set_new(result, "complete", json_boolean(is_complete));
     output_result(result, "%s. The names of the records stay in backups and in the audit log\n",
                   is_complete ? "complete" : "not complete yet");
@@ -240,30 +251,41 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
 
 static int erase_subject(struct erase *erase)
 {
-    if (!tell_limits(erase->status->record, erase->subject)) {
+    if (!erase->cancels && !tell_limits(erase->status->record, erase->subject)) {
         return output_failure(COMMAND, EXIT_USAGE,
                               "`" COMMAND
                               " --status` prints the patterns. A subject ends with a slash",
                               "no pattern names this subject");
     }
-    if (!erase->is_sure && !is_confirmed(erase->subject)) {
+    if (!erase->cancels && !erase->is_sure && !is_confirmed(erase->subject)) {
         return output_failure(COMMAND, EXIT_USAGE, "confirm it at a terminal, or say --yes",
                               "nothing was erased");
     }
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
     request.subject = (ProtobufCBinaryData){strlen(erase->subject), (uint8_t *)erase->subject};
     request.reason = erase->reason;
+    const char *method = erase->cancels    ? SERVICE "Cancel"
+                         : erase->confirms ? SERVICE "Confirm"
+                                           : SERVICE "Erase";
     const Strongroom__V1__EraseResponse *answer =
         (const Strongroom__V1__EraseResponse *)sr_remote_call(
-            &erase->remote, SERVICE "Erase", REMOTE_CHANGE, &request.base,
+            &erase->remote, method, REMOTE_CHANGE, &request.base,
             &strongroom__v1__erase_response__descriptor, NULL, &erase->err);
+    if (answer != NULL && answer->hidden != NULL) {
+        if (!erase->cancels && answer->hidden->records == 0) {
+            output_warning("this subject has no current records: is it spelled right?");
+        }
+        return await_targets(erase, answer->key_epoch,
+                             erase_print_hidden(answer->hidden, erase->cancels));
+    }
     if (answer == NULL || answer->erasure == NULL) {
         return sr_remote_fail(&erase->remote, &erase->err);
     }
     if (!answer->erasure->had_key && answer->erasure->records == 0) {
         output_warning("this subject had neither a key nor records: is it spelled right?");
     }
-    return await_completion(erase, answer->erasure->number, tell_entry("erased", answer->erasure));
+    return await_completion(erase, answer->erasure->number,
+                            erase_print_entry("erased", answer->erasure));
 }
 
 int command_erase(int argc, char **argv)
@@ -275,8 +297,10 @@ int command_erase(int argc, char **argv)
     }
     if (code == EXIT_DONE && !ask_status(&erase)) {
         code = sr_remote_fail(&erase.remote, &erase.err);
+    } else if (code == EXIT_DONE && erase.only_status) {
+        erase_print_status(erase.status);
     } else if (code == EXIT_DONE) {
-        code = erase.only_status ? tell_status(erase.status) : erase_subject(&erase);
+        code = erase_subject(&erase);
     }
     sr_remote_close(&erase.remote);
     return code;

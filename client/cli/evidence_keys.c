@@ -5,9 +5,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "client/cli/erase_print.h"
 #include "client/cli/evidence.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/keys.pb-c.h"
+#include "storage/backup/rfc3339.h"
 
 typedef void key_row(struct evidence *evidence, json_t *rows, const char *member,
                      const Strongroom__V1__Key *key);
@@ -89,6 +91,56 @@ void evidence_of_keys(struct evidence *evidence)
     evidence_entries(evidence, EVIDENCE_ARCHIVE_KEYS);
 }
 
+static void list_hidden(struct evidence *evidence, const Strongroom__ErasureRecord *record)
+{
+    if (record->n_hidden == 0) {
+        return;
+    }
+    json_t *rows =
+        evidence_table(evidence, "Erasures in their grace period", "strongroom erase --status");
+    for (size_t i = 0; i < record->n_hidden; i++) {
+        const Strongroom__HiddenSubject *hidden = record->hidden[i];
+        evidence_row(rows, "{so so so so}", "subject",
+                     evidence_bytes(hidden->subject.data, hidden->subject.len), "requester",
+                     evidence_text(hidden->requester), "requested", evidence_time(hidden->time_ms),
+                     "due", evidence_time(hidden->due_ms));
+    }
+    evidence_say(evidence, EVIDENCE_ATTENTION,
+                 "Erasures in their grace period: %zu. These subjects are hidden, but their keys "
+                 "still exist.",
+                 record->n_hidden);
+}
+
+static void list_readable(struct evidence *evidence,
+                          const Strongroom__V1__ErasureStatusResponse *status)
+{
+    if (status->record->legacy != NULL && status->record->n_former_clusters > 0) {
+        evidence_say(
+            evidence, EVIDENCE_UNKNOWN,
+            "Backups of the cluster that this one was restored from may hold readable values "
+            "of erased subjects. This page cannot see them.");
+    }
+    if (status->n_readable_backups == 0) {
+        return;
+    }
+    json_t *rows =
+        evidence_table(evidence, "Backups with readable copies", "strongroom erase --status");
+    for (size_t i = 0; i < status->n_readable_backups; i++) {
+        const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
+        evidence_row(
+            rows, "{so ss so sI so}", "target", evidence_text(backup->target), "type",
+            backup->sequence != 0 ? "full" : "incremental", "sequence",
+            backup->sequence != 0 ? json_integer((json_int_t)backup->sequence) : json_null(),
+            "revision", (json_int_t)backup->revision, "expires", evidence_time(backup->expires_ms));
+    }
+    char date[SR_RFC3339_CHARS];
+    evidence_say(
+        evidence, EVIDENCE_ATTENTION,
+        "A recovery key may still read values of erased subjects that were written before their "
+        "pattern. The last backup with such values expires by %s.",
+        sr_rfc3339_text(erase_last_expiry_ms(status), date));
+}
+
 void evidence_of_erasure(struct evidence *evidence)
 {
     const Strongroom__V1__ErasureStatusResponse *status =
@@ -112,6 +164,8 @@ void evidence_of_erasure(struct evidence *evidence)
                      ". The command says who may still have their keys.",
                      record->erasures - record->completed);
     }
+    list_hidden(evidence, record);
+    list_readable(evidence, status);
     evidence_qualify_audit(evidence);
     evidence_entries(evidence, EVIDENCE_ERASURES);
 }

@@ -1,16 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * An erasure is one command. node/cluster/eraser.c and node/backup/subject_keys.c do the rest.
+ * A request, a cancellation, and a confirmation are one command each. node/cluster/eraser.c and
+ * node/backup/subject_keys.c do the rest.
  */
 #include "node/api/erasure.h"
 
 #include <string.h>
 
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/checked_clock.h"
+#include "base/clock.h"
 #include "base/secret.h"
+#include "node/backup/readable.h"
 #include "storage/keys/seal.h"
+#include "storage/state/backups.h"
 
 /* A write runs again only if yet another erasure has overtaken it. */
 #define SEALS_MAX 64
+
+static const struct sr_config *config_of(const struct sr_service *service)
+{
+    static const struct sr_config none;
+    return service->context->config != NULL ? service->context->config : &none;
+}
 
 bool service_expect_subject(void *arg, const char *path, struct sr_bytes message)
 {
@@ -27,9 +40,7 @@ bool service_expect_subject(void *arg, const char *path, struct sr_bytes message
 bool service_seal_values(struct sr_service *service, struct service_pending *pending,
                          Strongroom__Command *command)
 {
-    static const struct sr_config none;
-    const struct sr_config *config = service->context->config;
-    config = config != NULL ? config : &none;
+    const struct sr_config *config = config_of(service);
     struct sr_call *call = pending->call;
     enum sr_api_error error = sr_subject_command_seal(
         service->sealer, command, config->erasure.subjects, config->erasure.subjects_count);
@@ -56,7 +67,9 @@ void service_seal_again(struct sr_service *service, struct service_pending *pend
     }
 }
 
-void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+static void propose_step(struct sr_service *service, struct sr_call *call,
+                         const ProtobufCMessage *message,
+                         Strongroom__ErasureChange__ChangeCase kind)
 {
     const Strongroom__V1__EraseRequest *request = (const Strongroom__V1__EraseRequest *)message;
     Strongroom__ErasureRecord *record = sr_store_erasure(service->context->store);
@@ -76,14 +89,41 @@ void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMe
     erase.subject = request->subject;
     erase.reason = request->reason;
     erase.random = (ProtobufCBinaryData){sizeof(random), random};
+    erase.requester = service_unconst(call->actor);
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+        erase.grace_period_ms = config_of(service)->erasure.grace_period_ms;
+        erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
+    }
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE;
-    change.erase = &erase;
+    change.change_case = kind;
+    change.erase = &erase; /* or cancel, or confirm: they share a union */
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
     command.erasure = &change;
     (void)service_propose(service, call, &command, SERVICE_WRITE);
     sr_secret_wipe(random, sizeof(random));
+}
+
+void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
+{
+    propose_step(service, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE);
+}
+
+void service_erasure_cancel(struct sr_service *service, struct sr_call *call,
+                            ProtobufCMessage *message)
+{
+    propose_step(service, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL);
+}
+
+/* The role root is not enough, since the requester can grant it. */
+void service_erasure_confirm(struct sr_service *service, struct sr_call *call,
+                             ProtobufCMessage *message)
+{
+    if (service_is_listed(service, call)) {
+        propose_step(service, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
+    } else {
+        sr_call_fail_api(call, SR_API_SECOND_PERSON);
+    }
 }
 
 void service_erasure_status(struct sr_service *service, struct sr_call *call,
@@ -111,6 +151,16 @@ void service_erasure_status(struct sr_service *service, struct sr_call *call,
     }
     response.holders = pointers;
     response.n_holders = response.record->epoch > 0 ? holders.count : 0;
+    response.grace_period_ms = config_of(service)->erasure.grace_period_ms;
+    Strongroom__OffsiteRecord *catalog = NULL;
+    sr_check(sr_store_backups(store, &catalog, NULL) == SR_OK);
+    struct sr_readable_backups *readable =
+        sr_readable_backups(config_of(service)->offsite, catalog, response.record->legacy,
+                            sr_checked_clock(sr_clock_wall_ms()).earliest_ms);
+    response.readable_backups = readable->list;
+    response.n_readable_backups = readable->count;
     service_reply(service, call, sr_store_revision(store), &response.base);
+    sr_free(readable);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
     sr_erasure_free(response.record);
 }

@@ -10,6 +10,10 @@
 #include "storage/state/subject_command.h"
 
 void service_erase(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+void service_erasure_cancel(struct sr_service *service, struct sr_call *call,
+                            ProtobufCMessage *message);
+void service_erasure_confirm(struct sr_service *service, struct sr_call *call,
+                             ProtobufCMessage *message);
 void service_erasure_status(struct sr_service *service, struct sr_call *call,
                             ProtobufCMessage *message);
 

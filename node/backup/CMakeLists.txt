@@ -1,6 +1,6 @@
 # When, and what may go: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES retention.c revision_times.c schedule.c
+    SOURCES readable.c retention.c revision_times.c schedule.c
     LINK sr_config)
 # What the admin port says of backups, without making any.
 strongroom_library(sr_backup_metrics

@@ -152,6 +152,9 @@ static void report(const struct round *round, struct sr_err problem)
         target.destroyed = round->record->erasures;
         target.settled = round->holders.on_members;
     }
+    if (known->key_epoch < now->hidden_epoch && keeper->there.point.epoch > known->key_epoch) {
+        target.key_epoch = keeper->there.point.epoch;
+    }
     if (keeper->is_locked && (problem.status == SR_OK || problem.status == SR_REFUSED)) {
         (void)sr_err_set(
             &problem, SR_REFUSED,
@@ -171,7 +174,8 @@ static void report(const struct round *round, struct sr_err problem)
         sr_log(SR_LOG_WARN, "erasure", "keys cannot be destroyed at a target",
                "target=%s reason=\"%s\"", target.name, problem.text);
     }
-    if (is_other || target.destroyed > known->destroyed || target.settled > known->settled) {
+    if (is_other || target.destroyed > known->destroyed || target.settled > known->settled ||
+        target.key_epoch > known->key_epoch) {
         (void)context->env.erasure(context->env.arg, &change); /* or the next round does */
     }
     sr_erasure_free(now);
@@ -237,7 +241,8 @@ static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool
     const Strongroom__ErasureTarget *target = sr_erasure_target(record, keeper->config->name);
     struct sr_key_holders holders = {0};
     *ret_has_failed = target->problem[0] != 0;
-    if (target->settled < record->erasures || *ret_has_failed ||
+    bool lacks_request = target->key_epoch < record->hidden_epoch;
+    if (target->settled < record->erasures || *ret_has_failed || lacks_request ||
         keeper->seen_epoch < record->key_epoch) {
         sr_erasure_holders(store, record, &holders);
     }
@@ -247,9 +252,10 @@ static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool
             holders.list[i].member == 0 && strcmp(holders.list[i].name, keeper->config->name) == 0;
     }
     *ret_alone = holders.list[1].member == 0;
-    bool is = is_holder &&
-              (target->destroyed < record->erasures || target->settled < holders.on_members ||
-               *ret_has_failed || (keeper->seen_epoch < record->key_epoch && record->erasures > 0));
+    bool is =
+        is_holder && (target->destroyed < record->erasures ||
+                      target->settled < holders.on_members || *ret_has_failed || lacks_request ||
+                      (keeper->seen_epoch < record->key_epoch && record->erasures > 0));
     sr_erasure_free(record);
     return is;
 }

@@ -2,6 +2,8 @@
  *
  * A member has destroyed a key when nothing that it has leads to it: not its table, in memory or on
  * disk, not another state in its directory, and not its log, which once had the first epoch key.
+ * Values older than their pattern have no such key, so they must be gone from its state and its
+ * log.
  */
 #include "node/cluster/eraser.h"
 
@@ -11,6 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/checked_clock.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
 #include "proto/level.h"
@@ -21,6 +25,8 @@
 #define CHANGE_TIMEOUT_MS 5000
 /* Between two warnings. */
 #define QUIET_ROUNDS 60
+/* So that many erasures that are due together do not delay the controller's other work. */
+#define DESTRUCTIONS_PER_ROUND 16
 
 static enum sr_api_error propose(const struct sr_controller_loop_options *node,
                                  const Strongroom__ErasureChange *change)
@@ -75,7 +81,10 @@ static const char *what_is_left(const struct sr_eraser *eraser,
     bool are_destroyed =
         sr_subjects_are_destroyed(sr_store_subjects(node->store), eraser->key_epoch);
     /* A copy of the state for new data keys holds the log until it has applied the erasure. */
-    uint64_t index = has_file(node, "reseal") ? eraser->index : key_index;
+    uint64_t index = has_file(node, "reseal") || eraser->compacted > 0 ? eraser->index : key_index;
+    if (eraser->compacted > 0 && !sr_erasure_is_compacted(node->store, eraser->compacted)) {
+        return "history";
+    }
     if (index > 0 && !sr_consensus_forget(node->consensus, index)) {
         return "log";
     }
@@ -99,6 +108,8 @@ static void confirm(struct sr_eraser *eraser, const struct sr_controller_loop_op
         eraser->erasures = record->erasures;
         eraser->key_epoch = record->key_epoch;
         eraser->index = sr_store_applied_index(node->store);
+        eraser->compacted =
+            record->last_compacted > member.destroyed ? record->compacted_revision : 0;
         eraser->rounds = 0;
         sr_consensus_flush(node->consensus, eraser->index);
     }
@@ -153,6 +164,38 @@ static void complete(const struct sr_controller_loop_options *node,
     }
 }
 
+/* Start the grace periods that a restore has reset, and destroy the keys of those that expired. */
+static void expire(const struct sr_controller_loop_options *node,
+                   const Strongroom__ErasureRecord *record)
+{
+    static char reason[] = "the grace period has expired";
+    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    Strongroom__ErasureSchedule schedule = STRONGROOM__ERASURE_SCHEDULE__INIT;
+    Strongroom__ErasureErase destroy = STRONGROOM__ERASURE_ERASE__INIT;
+    uint8_t random[SR_KEY_BYTES];
+    unsigned left = DESTRUCTIONS_PER_ROUND;
+    schedule.checked_ms = now.latest_ms;
+    destroy.checked_ms = now.earliest_ms;
+    destroy.reason = reason;
+    destroy.random = (ProtobufCBinaryData){sizeof(random), random};
+    for (size_t i = 0; left > 0 && i < record->n_hidden; i++) {
+        if (record->hidden[i]->due_ms == 0) {
+            change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE;
+            change.schedule = &schedule;
+            (void)propose(node, &change); /* for all of them */
+            left = 0;
+        } else if (record->hidden[i]->due_ms <= now.earliest_ms) {
+            sr_random_bytes(random, sizeof(random));
+            destroy.subject = record->hidden[i]->subject;
+            change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY;
+            change.destroy = &destroy;
+            left = propose(node, &change) == SR_API_NONE ? left - 1 : 0;
+        }
+    }
+    sr_secret_wipe(random, sizeof(random));
+}
+
 void sr_eraser_tick(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
                     unsigned level)
 {
@@ -169,6 +212,9 @@ void sr_eraser_tick(struct sr_eraser *eraser, const struct sr_controller_loop_op
         confirm(eraser, node, record);
         if (info.is_leader && record->completed < record->erasures) {
             complete(node, record);
+        }
+        if (info.is_leader) {
+            expire(node, record);
         }
     }
     sr_erasure_free(record);

@@ -2,7 +2,7 @@
  *
  * A member's part in erasure (decision 0062). It gives the cluster the patterns of its
  * configuration, says when it has destroyed the keys of erasures, and, if it leads, declares them
- * complete. On the controller's thread.
+ * complete and ends their grace periods (decision 0079). On the controller's thread.
  */
 #ifndef SR_NODE_CLUSTER_ERASER_H
 #define SR_NODE_CLUSTER_ERASER_H
@@ -15,8 +15,9 @@ struct sr_eraser {
     uint64_t erasures;
     uint32_t key_epoch;
     uint64_t index;
-    unsigned rounds; /* that it has waited */
-    unsigned rest;   /* rounds before patterns that were refused are proposed again */
+    int64_t compacted; /* how far these erasures compacted the history; 0: not at all */
+    unsigned rounds;   /* that it has waited */
+    unsigned rest;     /* rounds before patterns that were refused are proposed again */
 };
 
 /* One round. @level: the cluster's feature level. Blocks while it proposes. */

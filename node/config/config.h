@@ -143,6 +143,7 @@ struct sr_config {
     struct {
         char **subjects; /* patterns (proto/subject.h) */
         unsigned subjects_count;
+        uint64_t grace_period_ms;
     } erasure;
     struct {
         enum sr_log_level level;

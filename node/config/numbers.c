@@ -77,6 +77,7 @@ static const struct number numbers[] = {
     NUMBER(login.lockout_ms, 1000, 86400000, 900000),
     NUMBER(login.token_idle_ms, 1000, 31536000000, 900000),
     NUMBER(login.token_age_ms, 1000, 31536000000, 86400000),
+    NUMBER(erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY),
     NUMBER(image.bytes_per_second, 0, 4 * GIB, 64 * MIB),
 };
 

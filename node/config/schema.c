@@ -229,7 +229,7 @@ static const cyaml_schema_value_t text_value = {
 static const cyaml_schema_field_t erasure_fields[] = {
     CYAML_FIELD_SEQUENCE("subjects", OPTIONAL, ERASURE, subjects, &text_value, 0,
                          SR_SUBJECT_PATTERNS_MAX),
-    CYAML_FIELD_END};
+    CYAML_FIELD_UINT("grace_period_ms", IF_GIVEN, ERASURE, grace_period_ms), CYAML_FIELD_END};
 
 static const cyaml_schema_field_t retention_fields[] = {
     CYAML_FIELD_UINT("last", IF_GIVEN, RETENTION, last),

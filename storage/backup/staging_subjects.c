@@ -23,7 +23,7 @@ struct sweep {
     struct sr_staged *staged;
     struct sr_store *store;
     struct sr_subject_patterns patterns;
-    bool has_keyless; /* versions, live or not */
+    bool must_compact; /* a version, live or not, has no key, or is erased but readable */
     struct sr_buf plain;
     struct sr_buf doomed;          /* names, each behind its size u16 */
     struct sr_buf erased, keyless; /* the same names by cause, as keys of an audit entry */
@@ -84,8 +84,8 @@ static int look_at(struct sweep *sweep, const struct sr_events *event, struct sr
         return SR_OK;
     }
 
-    sweep->has_keyless |= verdict == SR_KEY;
-    int status = sr_view_get(event->view, event->key, INT64_MAX, &live, err);
+    sweep->must_compact |= verdict == SR_KEY || !event->version.sealed;
+    int status = sr_view_get_any(event->view, event->key, INT64_MAX, &live, err);
     if (status == SR_OK && live.mod_revision == event->version.mod_revision) {
         sr_buf_append_u16(&sweep->doomed, (uint16_t)event->key.size);
         sr_buf_append(&sweep->doomed, event->key.data, event->key.size);
@@ -138,12 +138,14 @@ static int delete_doomed(struct sweep *sweep, struct sr_err *err)
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     struct sr_reply unwanted = {0};
     int status = SR_OK;
+    change.view->shows_hidden = true; /* a subject may be in its second erasure */
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
         request.key.len = sr_read_u16(&reader);
         request.key.data = sweep->doomed.data + reader.offset;
         (void)sr_read_bytes(&reader, request.key.len);
         status = sr_change_delete_range(&change, &request, &unwanted, err);
     }
+    change.view->shows_hidden = false;
     sr_buf_clear(&sweep->doomed);
     status = status == SR_OK ? sr_change_end(&change, err) : status;
     status = status == SR_OK ? audit_deletion(sweep, "erased", &sweep->erased, err) : status;
@@ -168,7 +170,7 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
                           " records, which nobody has erased",
                           sweep->staged->keyless);
     }
-    if (status == SR_OK && sweep->has_keyless) { /* a history with holes must not be read */
+    if (status == SR_OK && sweep->must_compact) {
         sweep->store->apply.compact_revision = sweep->store->apply.revision;
         status = sr_store_flush_offline(sweep->store, err);
     }

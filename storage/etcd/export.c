@@ -15,6 +15,7 @@
 #include "storage/etcd/bolt_writer.h"
 #include "storage/etcd/pair.h"
 #include "storage/etcd/users.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/snapshot/leases.h"
 
 struct export
@@ -26,6 +27,7 @@ struct export
     struct sr_snapshot_header header; /* its parts are gone once the next chunk is read */
     EVP_MD_CTX *digest;
     struct sr_subject_cipher *cipher;
+    struct sr_part *erasure; /* one version for both passes; may be NULL */
     struct sr_buf plain;
     struct sr_buf value;  /* of the pair that is being written */
     struct sr_buf leases; /* struct sr_lease of each: the snapshot has them before the keys */
@@ -36,6 +38,9 @@ struct export
 static int add_version(struct export *export, struct sr_snapshot_version *version,
                        struct sr_err *err)
 {
+    if (sr_hidden_find(export->erasure, version->key) != NULL) {
+        return SR_OK;
+    }
     int status = etcd_pair_open(export->cipher, version, &export->plain, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
@@ -256,6 +261,7 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     struct export export = {.sink = sink, .stopping = stopping, .digest = EVP_MD_CTX_new()};
     sr_check(export.digest != NULL);
     export.cipher = sr_subject_cipher_new(sr_store_subjects(store));
+    export.erasure = sr_part_published(store, SR_PART_ERASURE);
     int status = EVP_DigestInit_ex(export.digest, EVP_sha256(), NULL) == 1
                      ? sr_snapshot_reader_open_bare(store, 0, &export.reader, err)
                      : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
@@ -267,6 +273,7 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     sr_buf_wipe(&export.value);
     sr_buf_wipe(&export.plain);
     sr_subject_cipher_free(export.cipher);
+    sr_part_unref(export.erasure);
     sr_buf_close(&export.leases);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "export to etcd");
 }

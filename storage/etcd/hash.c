@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/crc32.h"
 #include "storage/etcd/pair.h"
+#include "storage/mvcc/hidden.h"
 
 /* A view holds pages that LMDB could use again: after so many lookups there is a new one. */
 #define LOOKUPS_PER_VIEW 1000
@@ -75,7 +76,8 @@ static int add_version(struct hashing *hashing, struct sr_snapshot_version *item
                        struct sr_err *err)
 {
     struct sr_etcd_hash *result = hashing->result;
-    if (item->version.mod_revision > result->revision) {
+    if (item->version.mod_revision > result->revision ||
+        sr_view_hides(hashing->view, item->key) != NULL) {
         return SR_OK;
     }
     if (item->version.mod_revision <= result->compact_revision) {

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/secret.h"
+#include "storage/mvcc/hidden.h"
 
 #define ID_BYTES      8
 #define ROW_BYTES_MAX (ID_BYTES + SR_ENCRYPTED_NAME_BYTES_MAX)
@@ -114,8 +115,9 @@ static int add_name(struct sr_lease_search *search, struct sr_view *view, struct
                     struct sr_err *err)
 {
     struct sr_version version = {0};
-    int status = sr_view_get(view, name, INT64_MAX, &version, err);
-    if (status == SR_OK && version.lease == search->lease) {
+    int status = sr_view_get_any(view, name, INT64_MAX, &version, err);
+    if (status == SR_OK && !version.tombstone && version.lease == search->lease &&
+        !(search->omits_hidden && sr_view_hides(view, name) != NULL)) {
         sr_buf_append_u16(&search->names.packed, (uint16_t)name.size);
         sr_buf_append(&search->names.packed, name.data, name.size);
         search->names.count++;

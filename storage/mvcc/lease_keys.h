@@ -20,6 +20,7 @@ struct sr_lease_names {
  * to zeros. */
 struct sr_lease_search {
     int64_t lease;
+    bool omits_hidden; /* may be set, too: omit the keys of hidden subjects (hidden.h) */
     bool began;
     uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX]; /* of the rows, encrypted */
     size_t last_size;

@@ -5,7 +5,7 @@
  *
  * Every put and every delete makes a version, which never changes: (key, revision, sub). A reader
  * at some revision sees the newest version at or below it. If that one is a tombstone, the key does
- * not exist.
+ * not exist. Neither does a key of a hidden subject (hidden.h).
  */
 #ifndef SR_STORAGE_MVCC_MVCC_H
 #define SR_STORAGE_MVCC_MVCC_H

@@ -39,6 +39,7 @@ void sr_part_unref(struct sr_part *part)
     if (part != NULL &&
         atomic_fetch_sub_explicit(&part->references, 1, memory_order_acq_rel) == 1) {
         sr_part_secret_unref(part->secret);
+        sr_free(part->hidden);
         sr_free(part);
     }
 }

@@ -28,6 +28,7 @@
 #include "base/err.h"
 
 struct sr_decryptor;
+struct sr_hidden;
 struct sr_statehash;
 struct sr_store;
 
@@ -57,6 +58,7 @@ struct sr_part {
     /* Facts that the row's check has computed once, for those who ask with every command. */
     unsigned facts[SR_PART_FACTS];
     struct sr_part_secret *secret; /* a reference; NULL: there is none */
+    struct sr_hidden *hidden;      /* of the erasure record (hidden.h); owned; may be NULL */
     size_t size;
     uint8_t packed[];
 };

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/mvcc/scan_lmdb.h"
 
 /* A memtable as a source. */
@@ -154,11 +155,10 @@ int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *r
         }
         scan->key = (struct sr_bytes){scan->key_bytes, key.size};
         scan->started = true;
-        if (!version.tombstone) {
-            sr_work_spend(work, 1);
+        sr_work_spend(work, !version.tombstone || version.mod_revision > work->compacted);
+        if (!version.tombstone && sr_view_hides(scan->view, key) == NULL) {
             break;
         }
-        sr_work_spend(work, version.mod_revision > work->compacted);
     }
     *ret_key = scan->key;
     *ret_version = version;

@@ -217,6 +217,8 @@ struct sr_store_metrics {
     struct sr_gauge audit_enabled;
     struct sr_gauge audit_lacking;
     struct sr_gauge subjects, subjects_bytes; /* that have a key; memory for them */
+    struct sr_counter erasure_requests;
+    struct sr_gauge hidden_subjects;
     struct sr_gauge erasures_pending;
     struct sr_gauge erasure_problems; /* targets that have one */
     struct sr_gauge open_views;

@@ -103,6 +103,7 @@ struct sr_store {
      * them commits. A view with an older compact revision may have lost versions, and is taken
      * again. */
     _Atomic int64_t compacting_to;
+    _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
     struct sr_store_metrics metrics;
 };
 
@@ -182,6 +183,8 @@ struct sr_view {
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
+    struct sr_part *erasure; /* a reference, for hidden.h; NULL: no subject was ever hidden */
+    bool shows_hidden;       /* set for a moment by code that must reach hidden records */
     struct sr_buf *shown; /* gets the struct sr_subject of each value in an answer; may be NULL */
     struct sr_err err;
 };
@@ -197,7 +200,7 @@ static inline bool sr_view_is_open(const struct sr_view *view)
 {
     return view->tables[SR_ACTIVE] != NULL;
 }
-/* As sr_view_get, but tombstones are found too. */
+/* As sr_view_get, but tombstones and hidden records are found too. */
 int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
                     struct sr_version *ret_version, struct sr_err *err);
 /* The newest version of @name at or below @revision in LMDB alone. SR_NOT_FOUND: there is none.

@@ -17,6 +17,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/mvcc/index_lookup.h"
 #include "storage/mvcc/record.h"
 #include "storage/mvcc/store_internal.h"
@@ -115,6 +116,8 @@ static void take_tables(struct sr_view *view, bool writer)
         }
     }
     view->state = store->published;
+    struct sr_part *erasure = store->parts_published[SR_PART_ERASURE];
+    view->erasure = erasure != NULL && erasure->hidden != NULL ? sr_part_ref(erasure) : NULL;
     pthread_mutex_unlock(&store->mutex);
     view->visible = view->state.revision;
     if (writer) {
@@ -129,6 +132,8 @@ static void release_tables(struct sr_view *view)
         sr_memtable_unref(view->tables[i]);
         view->tables[i] = NULL;
     }
+    sr_part_unref(view->erasure);
+    view->erasure = NULL;
 }
 
 int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
@@ -315,7 +320,7 @@ int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
     if (status != SR_OK) {
         return status;
     }
-    if (version.tombstone) {
+    if (version.tombstone || sr_view_hides(view, key) != NULL) {
         return SR_NOT_FOUND;
     }
     *ret_version = version;

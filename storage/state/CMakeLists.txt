@@ -6,5 +6,6 @@ strongroom_library(sr_state
         compare.c entry.c execute.c feed.c key_ranges.c lease.c lease_access.c lease_read.c open.c
         parts.c range.c range_sort.c response.c revision.c sessions_change.c txn.c txn_path.c
         txn_read.c users_change.c users_lists.c users_record.c
-        erasure_change.c erasure_record.c subject_answer.c subject_command.c
+        erasure_change.c erasure_legacy.c erasure_record.c erasure_request.c
+        subject_answer.c subject_command.c
     LINK sr_mvcc sr_raftlog sr_proto)

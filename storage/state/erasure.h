@@ -21,6 +21,8 @@ void sr_erasure_free(Strongroom__ErasureRecord *record); /* NULL is fine */
 
 /* Whether @record is still that of the cluster that this one was made from. */
 bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureRecord *record);
+/* Whether a compaction up to @revision has finished in this node's database. */
+bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision);
 /* Whether @record has the pattern @text. */
 bool sr_erasure_has_pattern(const Strongroom__ErasureRecord *record, const char *text);
 /* What @record says of the member @id, or of the target @name: zeros if it says nothing. */

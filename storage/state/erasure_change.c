@@ -10,30 +10,10 @@
 #include "proto/level.h"
 #include "proto/subject.h"
 #include "storage/mvcc/store_internal.h"
-#include "storage/state/erasure_record.h"
-#include "storage/state/range.h"
-#include "storage/state/response.h"
-
-enum { RESPONSE_ERASURE = 2 };
-
-/* The next record. It borrows from the last one and from the command. */
-struct draft {
-    struct sr_store *store;
-    Strongroom__ErasureRecord record;
-    struct sr_key_holders holders;
-    Strongroom__SubjectPattern *patterns[SR_SUBJECT_PATTERNS_MAX];
-    Strongroom__SubjectPattern added[SR_SUBJECT_PATTERNS_MAX];
-    Strongroom__ErasureEntry *pending[SR_ERASURES_LISTED_MAX];
-    Strongroom__ErasureEntry entry;
-    Strongroom__ErasureMember *members[SR_KEY_HOLDERS_MAX];
-    Strongroom__ErasureMember member_copies[SR_KEY_HOLDERS_MAX];
-    Strongroom__ErasureTarget *targets[SR_KEY_HOLDERS_MAX];
-    Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
-    uint64_t former[SR_FORMER_CLUSTERS_MAX];
-};
+#include "storage/state/erasure_draft.h"
 
 /* Give the draft a line for each holder that there is now. */
-static void list_holders(struct draft *draft, const Strongroom__ErasureRecord *old)
+static void list_holders(struct erasure_draft *draft, const Strongroom__ErasureRecord *old)
 {
     Strongroom__ErasureRecord *record = &draft->record;
     struct sr_part **parts = draft->store->parts;
@@ -55,9 +35,9 @@ static void list_holders(struct draft *draft, const Strongroom__ErasureRecord *o
     }
 }
 
-static struct draft *draft_of(struct sr_store *store, const Strongroom__ErasureRecord *old)
+static struct erasure_draft *draft_of(struct sr_store *store, const Strongroom__ErasureRecord *old)
 {
-    struct draft *draft = sr_zalloc(sizeof(*draft));
+    struct erasure_draft *draft = sr_zalloc(sizeof(*draft));
     draft->store = store;
     draft->record = *old;
     for (size_t i = 0; i < old->n_patterns; i++) {
@@ -69,6 +49,10 @@ static struct draft *draft_of(struct sr_store *store, const Strongroom__ErasureR
     for (size_t i = 0; i < old->n_former_clusters; i++) {
         draft->former[i] = old->former_clusters[i];
     }
+    draft->record.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
+    for (size_t i = 0; i < old->n_hidden; i++) {
+        draft->record.hidden[i] = old->hidden[i];
+    }
     draft->record.patterns = draft->patterns;
     draft->record.pending = draft->pending;
     draft->record.former_clusters = draft->former;
@@ -76,15 +60,9 @@ static struct draft *draft_of(struct sr_store *store, const Strongroom__ErasureR
     return draft;
 }
 
-static bool may_advance(const struct draft *draft, ProtobufCBinaryData random)
-{
-    return random.len == SR_KEY_BYTES && draft->record.key_epoch < UINT32_MAX &&
-           draft->record.key_epoch == draft->store->apply.subjects.epoch;
-}
-
 /* ---- Patterns ---- */
 
-static bool add_pattern(struct draft *draft, char *text)
+static bool add_pattern(struct erasure_draft *draft, char *text)
 {
     Strongroom__ErasureRecord *record = &draft->record;
     if (!sr_subject_pattern_is_valid(text) || record->n_patterns == SR_SUBJECT_PATTERNS_MAX) {
@@ -105,21 +83,30 @@ static bool add_pattern(struct draft *draft, char *text)
 }
 
 /* The record comes from the cluster that this one was made from. */
-static void adopt(struct draft *draft)
+static void adopt(struct erasure_draft *draft)
 {
     Strongroom__ErasureRecord *record = &draft->record;
     record->n_former_clusters += record->n_former_clusters < SR_FORMER_CLUSTERS_MAX;
     draft->former[record->n_former_clusters - 1] = record->cluster_id;
     record->key_index = 0;
     record->n_members = record->n_targets = 0;
+    record->last_compacted = 0; /* its revision may be of another history; a restore compacts */
+    if (record->legacy != NULL) {
+        record->legacy->index = 0;
+    }
+    /* Otherwise a restore after the due date would leave no time to cancel. */
+    for (size_t i = 0; i < record->n_hidden; i++) {
+        record->hidden[i]->due_ms = 0;
+    }
 }
 
-static enum sr_api_error configure(struct draft *draft, const Strongroom__ErasureConfigure *wanted)
+static enum sr_api_error configure(struct erasure_draft *draft,
+                                   const Strongroom__ErasureConfigure *wanted)
 {
     Strongroom__ErasureRecord *record = &draft->record;
     struct sr_store *store = draft->store;
     size_t before = record->n_patterns;
-    if (!may_advance(draft, wanted->random) || before + wanted->n_patterns == 0) {
+    if (!erasure_may_advance(draft, wanted->random) || before + wanted->n_patterns == 0) {
         return SR_API_ERASURE_INVALID;
     }
     for (size_t i = 0; i < wanted->n_patterns; i++) {
@@ -142,73 +129,30 @@ static enum sr_api_error configure(struct draft *draft, const Strongroom__Erasur
     return SR_API_NONE;
 }
 
-/* ---- Erasing ---- */
-
-static enum sr_api_error check_erase(const struct draft *draft, const struct sr_change *change,
-                                     const Strongroom__ErasureErase *wanted)
+/* Set `is_late` of the patterns from @first on. */
+static int classify_patterns(struct erasure_draft *draft, const struct sr_change *change,
+                             size_t first, struct sr_err *err)
 {
-    struct sr_bytes subject = sr_bytes_from(wanted->subject);
-    if (subject.size == 0 ||
-        sr_subject_patterns_match(change->patterns, subject, UINT32_MAX) != subject.size) {
-        return SR_API_NOT_A_SUBJECT;
+    int status = SR_OK;
+    for (size_t i = first; status == SR_OK && i < draft->record.n_patterns; i++) {
+        bool is_late = false;
+        status = erasure_pattern_is_late(change, draft->patterns[i]->text, &is_late, err);
+        draft->patterns[i]->is_late = is_late;
     }
-    if (wanted->reason[0] == 0 || strlen(wanted->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
-        return SR_API_ERASURE_REASON;
-    }
-    return may_advance(draft, wanted->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
-}
-
-/* The revision ends here, since the record's link in the state hash follows it. */
-static int delete_records(struct sr_change change, Strongroom__ErasureEntry *entry,
-                          struct sr_err *err)
-{
-    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    struct sr_reply unwanted = {0};
-    uint8_t end[SR_KEY_BYTES_MAX];
-    memcpy(end, entry->subject.data, entry->subject.len);
-    end[entry->subject.len - 1] = '/' + 1;
-    change.touched = NULL; /* the audit log gets the subject, and no further names */
-    request.key = entry->subject;
-    request.range_end = (ProtobufCBinaryData){entry->subject.len, end};
-    int status = sr_change_delete_range(&change, &request, &unwanted, err);
-    entry->records = change.events;
-    entry->revision = sr_change_revision(&change);
-    return status == SR_OK ? sr_change_end(&change, err) : status;
-}
-
-static int erase(struct draft *draft, const struct sr_change *change,
-                 const Strongroom__ErasureErase *wanted, uint64_t wall_ms, struct sr_reply *reply,
-                 struct sr_err *err)
-{
-    Strongroom__ErasureRecord *record = &draft->record;
-    Strongroom__ErasureEntry *entry = &draft->entry;
-    struct sr_subject subject =
-        sr_subject_named(sr_view_cipher(change->view), sr_bytes_from(wanted->subject));
-    strongroom__erasure_entry__init(entry);
-    entry->number = ++record->erasures;
-    entry->subject = wanted->subject;
-    entry->time_ms = wall_ms;
-    int status = delete_records(*change, entry, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    entry->had_key = sr_subjects_erase(draft->store->subjects, subject.id, wanted->random.data);
-    record->key_epoch++;
-    if (record->n_pending < SR_ERASURES_LISTED_MAX) {
-        draft->pending[record->n_pending++] = entry;
-    }
-    if (sr_reply_open(reply)) {
-        size_t content = sr_response_begin(&reply->buf, SR_RESPONSE_BYTES(RESPONSE_ERASURE));
-        (void)strongroom__erasure_entry__pack(
-            entry, sr_buf_extend(&reply->buf, strongroom__erasure_entry__get_packed_size(entry)));
-        sr_response_end(&reply->buf, content);
-    }
-    return SR_OK;
+    return status;
 }
 
 /* ---- How far erasures are ---- */
 
-static enum sr_api_error note_member(struct draft *draft, Strongroom__ErasureMember *member)
+static void schedule(struct erasure_draft *draft, uint64_t now_ms)
+{
+    for (size_t i = 0; i < draft->record.n_hidden; i++) {
+        Strongroom__HiddenSubject *hidden = draft->record.hidden[i];
+        hidden->due_ms = hidden->due_ms != 0 ? hidden->due_ms : now_ms + hidden->grace_period_ms;
+    }
+}
+
+static enum sr_api_error note_member(struct erasure_draft *draft, Strongroom__ErasureMember *member)
 {
     for (size_t i = 0; i < draft->record.n_members; i++) {
         if (draft->members[i]->id == member->id && member->destroyed <= draft->record.erasures) {
@@ -219,10 +163,11 @@ static enum sr_api_error note_member(struct draft *draft, Strongroom__ErasureMem
     return SR_API_ERASURE_INVALID;
 }
 
-static enum sr_api_error note_target(struct draft *draft, Strongroom__ErasureTarget *target)
+static enum sr_api_error note_target(struct erasure_draft *draft, Strongroom__ErasureTarget *target)
 {
     bool is_possible = target->destroyed <= draft->record.erasures &&
                        target->settled <= target->destroyed &&
+                       target->key_epoch <= draft->record.key_epoch &&
                        strlen(target->problem) <= SR_ERASURE_TEXT_BYTES_MAX;
     for (size_t i = 0; is_possible && i < draft->record.n_targets; i++) {
         if (strcmp(draft->targets[i]->name, target->name) == 0) {
@@ -233,7 +178,7 @@ static enum sr_api_error note_target(struct draft *draft, Strongroom__ErasureTar
     return SR_API_ERASURE_INVALID;
 }
 
-static enum sr_api_error complete(struct draft *draft, uint64_t number, uint64_t wall_ms)
+static enum sr_api_error complete(struct erasure_draft *draft, uint64_t number, uint64_t wall_ms)
 {
     Strongroom__ErasureRecord *record = &draft->record;
     if (number <= record->completed || number > draft->holders.everywhere) {
@@ -250,7 +195,7 @@ static enum sr_api_error complete(struct draft *draft, uint64_t number, uint64_t
 
 /* ---- All of them ---- */
 
-static int install(struct draft *draft, struct sr_statehash *hash, struct sr_err *err)
+static int install(struct erasure_draft *draft, struct sr_statehash *hash, struct sr_err *err)
 {
     struct sr_store *store = draft->store;
     struct sr_buf packed = {0};
@@ -280,14 +225,12 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
                           SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
     }
     Strongroom__ErasureRecord *old = sr_erasure_unpack(store->parts[SR_PART_ERASURE]);
-    struct draft *draft = draft_of(store, old);
+    struct erasure_draft *draft = draft_of(store, old);
     int status = SR_OK;
     if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
         *ret_error = configure(draft, wanted->configure);
-    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
-        *ret_error = check_erase(draft, change, wanted->erase);
         if (*ret_error == SR_API_NONE) {
-            status = erase(draft, change, wanted->erase, wall_ms, reply, err);
+            status = classify_patterns(draft, change, old->n_patterns, err);
         }
     } else if (old->epoch == 0) {
         *ret_error = SR_API_ERASURE_INVALID;
@@ -295,12 +238,17 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
         *ret_error = note_member(draft, wanted->member);
     } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET) {
         *ret_error = note_target(draft, wanted->target);
-    } else {
+    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE) {
         *ret_error = complete(draft, wanted->complete->number, wall_ms);
+    } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE) {
+        schedule(draft, wanted->schedule->checked_ms);
+    } else {
+        status = erasure_request_apply(draft, *change, wanted, wall_ms, reply, ret_error, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE) {
         status = install(draft, change->hash, err);
     }
+    sr_free(draft->record.hidden);
     sr_free(draft);
     sr_erasure_free(old);
     return status;

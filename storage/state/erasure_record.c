@@ -7,13 +7,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/message.h"
 #include "proto/offsite.pb-c.h"
 #include "proto/subject.h"
 #include "storage/keys/archive_key.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/range.h"
 
 enum { PENDING, PROBLEMS }; /* the facts of the part */
 
@@ -24,11 +27,39 @@ static bool is_possible(const Strongroom__ErasureRecord *record)
             return false;
         }
     }
+    for (size_t i = 0; i < record->n_hidden; i++) {
+        struct sr_bytes subject = sr_bytes_from(record->hidden[i]->subject);
+        if (subject.size == 0 || subject.size > SR_KEY_BYTES_MAX || record->hidden_epoch == 0 ||
+            (i > 0 &&
+             sr_bytes_compare(sr_bytes_from(record->hidden[i - 1]->subject), subject) >= 0)) {
+            return false;
+        }
+    }
     return record->epoch > 0 && record->epoch < INT64_MAX && record->key_epoch > 0 &&
            record->completed <= record->erasures && record->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
            record->n_pending <= SR_ERASURES_LISTED_MAX &&
            record->n_members + record->n_targets <= SR_KEY_HOLDERS_MAX &&
            record->n_former_clusters <= SR_FORMER_CLUSTERS_MAX;
+}
+
+static struct sr_hidden *list_hidden(const Strongroom__ErasureRecord *record)
+{
+    size_t size = sizeof(struct sr_hidden) + record->n_hidden * sizeof(struct sr_hidden_subject);
+    for (size_t i = 0; i < record->n_hidden; i++) {
+        size += record->hidden[i]->subject.len;
+    }
+    struct sr_hidden *hidden = sr_alloc(size);
+    uint8_t *bytes = (uint8_t *)&hidden->list[record->n_hidden];
+    hidden->epoch = record->hidden_epoch;
+    hidden->count = record->n_hidden;
+    for (size_t i = 0; i < record->n_hidden; i++) {
+        ProtobufCBinaryData subject = record->hidden[i]->subject;
+        memcpy(bytes, subject.data, subject.len);
+        hidden->list[i] =
+            (struct sr_hidden_subject){{bytes, subject.len}, record->hidden[i]->revision};
+        bytes += subject.len;
+    }
+    return hidden;
 }
 
 int sr_erasure_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
@@ -41,6 +72,7 @@ int sr_erasure_part_check(const struct sr_store *store, struct sr_part *part, st
             &strongroom__erasure_record__descriptor, &arena, part->packed, part->size, NULL);
     part->epoch = record != NULL && is_possible(record) ? record->epoch : 0;
     if (part->epoch > 0) {
+        part->hidden = record->hidden_epoch > 0 ? list_hidden(record) : NULL;
         part->facts[PENDING] = (unsigned)(record->erasures - record->completed);
         for (size_t i = 0; i < record->n_targets; i++) {
             part->facts[PROBLEMS] += record->targets[i]->problem[0] != 0;
@@ -53,6 +85,8 @@ int sr_erasure_part_check(const struct sr_store *store, struct sr_part *part, st
 
 void sr_erasure_part_published(struct sr_store *store, const struct sr_part *part)
 {
+    sr_gauge_set(&store->metrics.hidden_subjects,
+                 part->hidden == NULL ? 0 : (int64_t)part->hidden->count);
     sr_gauge_set(&store->metrics.erasures_pending, part->facts[PENDING]);
     sr_gauge_set(&store->metrics.erasure_problems, part->facts[PROBLEMS]);
 }
@@ -100,6 +134,11 @@ Strongroom__ErasureRecord *sr_store_erasure(struct sr_store *store)
 bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureRecord *record)
 {
     return record->epoch > 0 && record->cluster_id != store->options.cluster_id;
+}
+
+bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision)
+{
+    return atomic_load(&store->compacted_to) >= revision;
 }
 
 /* ---- Patterns ---- */

@@ -53,13 +53,7 @@ static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
     } else if (*ret_error == SR_API_NONE && request->revision > store->apply.revision) {
         *ret_error = SR_API_FUTURE_REVISION;
     }
-    if (*ret_error != SR_API_NONE) {
-        return SR_OK;
-    }
-    store->apply.compact_revision = request->revision;
-    sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
-    sr_statehash_compaction(hash, request->revision);
-    return sr_statehash_end(hash, store->apply.hash, err);
+    return *ret_error == SR_API_NONE ? sr_compact(store, hash, request->revision, err) : SR_OK;
 }
 
 /* Execute @command. Sets error and revision of @outcome and writes @reply. Fails only if the store

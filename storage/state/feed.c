@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "storage/mvcc/events.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/mvcc/subject_value.h"
 #include "storage/state/response.h"
 
@@ -54,11 +55,26 @@ static bool open_value(struct sr_feed *feed)
     return status == SR_OK;
 }
 
+/* Prepare the current event for watchers. False: it is left out. */
+static bool prepare_event(struct sr_feed *feed)
+{
+    struct sr_events *events = &feed->events;
+    const struct sr_hidden_subject *hidden = sr_view_hides(events->view, events->key);
+    if (hidden == NULL || events->version.tombstone) {
+        return !events->version.sealed || open_value(feed);
+    }
+    events->version = (struct sr_version){.mod_revision = events->version.mod_revision,
+                                          .sub = events->version.sub,
+                                          .tombstone = true};
+    events->value = (struct sr_bytes){0};
+    return events->version.mod_revision == hidden->revision;
+}
+
 int sr_feed_next(struct sr_feed *feed, size_t *work, struct sr_feed_event *ret, struct sr_err *err)
 {
     struct sr_work left = {.left = *work};
     int status = sr_events_next(&feed->events, &left, err);
-    while (status == SR_OK && feed->events.version.sealed && !open_value(feed)) {
+    while (status == SR_OK && !prepare_event(feed)) {
         status = sr_events_next(&feed->events, &left, err);
     }
     *work = left.left;

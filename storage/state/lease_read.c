@@ -25,6 +25,7 @@ struct sr_lease_read *sr_lease_read_new(int64_t id, bool with_keys, uint64_t lef
 {
     struct sr_lease_read *read = sr_zalloc(sizeof(*read));
     read->search.lease = id;
+    read->search.omits_hidden = true;
     read->with_keys = with_keys;
     read->left_ms = left_ms;
     return read;

@@ -122,6 +122,7 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
         return status;
     }
     atomic_store(&store->compacting_to, store->compaction.target);
+    atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
     atomic_store(&store->compaction_pending, sr_compaction_is_pending(&store->compaction));
     sr_store_refresh(store);
     *ret = store;

@@ -22,6 +22,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/mvcc/subject_value.h"
 #include "storage/state/range_sort.h"
 #include "storage/state/response.h"
@@ -41,8 +42,9 @@ struct sr_range {
     bool fixed; /* inside a transaction: the revision was given, and checked */
     enum phase phase;
     unsigned restarts;
-    bool is_overtaken; /* by an erasure: it starts again, as after a compaction */
-    int64_t revision;  /* to read at */
+    bool is_overtaken;     /* by an erasure: it starts again, as after a compaction */
+    uint32_t hidden_epoch; /* when it started */
+    int64_t revision;      /* to read at */
     int64_t header_revision;
     int64_t count;                  /* candidates */
     int64_t matched;                /* those that pass the filters */
@@ -141,6 +143,7 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     range->phase = PHASE_SCAN;
+    range->hidden_epoch = sr_view_hidden_epoch(view);
     range->sorter = sr_range_sorter_new(request);
     if (range->fixed) {
         return SR_OK;
@@ -159,6 +162,8 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
 static int go_on(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
                  struct sr_err *err)
 {
+    range->is_overtaken |= range->hidden_epoch != sr_view_hidden_epoch(view) &&
+                           range->request->revision <= 0 && range->restarts < RESTARTS_MAX;
     if (range->fixed ||
         (range->revision >= sr_view_compact_revision(view) && !range->is_overtaken)) {
         return SR_OK;
@@ -314,6 +319,9 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
             return SR_OK;
         }
         sr_work_spend(work, 1);
+        if (sr_view_hides(view, key) != NULL) {
+            continue; /* since the scan */
+        }
         struct sr_version version;
         /* The scan may have used another view, so look the version up again. */
         int status = sr_view_get(view, key, range->revision, &version, err);

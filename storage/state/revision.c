@@ -227,6 +227,36 @@ static int delete_interval(struct sr_change *change, const struct sr_interval *i
     return status;
 }
 
+int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interval,
+                      struct sr_err *err)
+{
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    struct sr_reply unwanted = {0};
+    struct slice *slice = sr_zalloc(sizeof(*slice));
+    int status = SR_OK;
+    request.ignore_value = request.ignore_lease = true;
+    do {
+        status = slice_collect(slice, change, interval, err);
+        for (size_t i = 0; status == SR_OK && i < slice->count; i++) {
+            request.key = (ProtobufCBinaryData){slice->items[i].size,
+                                                slice->keys.data + slice->items[i].offset};
+            status = sr_change_put(change, &request, &unwanted, err);
+        }
+    } while (status == SR_OK && slice->count == DELETE_SLICE_KEYS);
+    sr_buf_close(&slice->keys);
+    sr_free(slice);
+    return status;
+}
+
+int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
+               struct sr_err *err)
+{
+    store->apply.compact_revision = revision;
+    sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
+    sr_statehash_compaction(hash, revision);
+    return sr_statehash_end(hash, store->apply.hash, err);
+}
+
 int sr_change_delete_range(struct sr_change *change,
                            const Etcdserverpb__DeleteRangeRequest *request, struct sr_reply *reply,
                            struct sr_err *err)

@@ -63,6 +63,15 @@ int sr_change_delete_range(struct sr_change *change,
                            const Etcdserverpb__DeleteRangeRequest *request, struct sr_reply *reply,
                            struct sr_err *err);
 
+/* Put each live key of @interval again, with its value and its lease. */
+int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interval,
+                      struct sr_err *err);
+
+/* Between two changes: compact the history up to @revision, which is not compacted yet. SR_CRYPTO.
+ */
+int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
+               struct sr_err *err);
+
 /* Delete @keys, which exist, are in ascending order, and are under @lease. */
 void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
                            int64_t lease);

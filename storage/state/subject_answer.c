@@ -11,7 +11,9 @@
 #include "base/secret.h"
 #include "storage/keys/curves.h"
 #include "storage/keys/seal.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/mvcc/subject_value.h"
 
 /* Read the list of subjects, and make one key of theirs. False: one of them is gone. */
 static bool join_keys(struct sr_store *store, struct sr_reader *reader,
@@ -31,6 +33,26 @@ static bool join_keys(struct sr_store *store, struct sr_reader *reader,
     }
     sr_secret_wipe(key, sizeof(key));
     return has_all;
+}
+
+/* Whether the list of subjects at @reader has a hidden one. */
+static bool lists_hidden(struct sr_store *store, struct sr_reader reader)
+{
+    enum { ITEM_BYTES = SR_SUBJECT_ID_BYTES + 4 };
+    const struct sr_part *erasure = store->parts[SR_PART_ERASURE];
+    const struct sr_hidden *hidden = erasure == NULL ? NULL : erasure->hidden;
+    (void)sr_read_u8(&reader);
+    struct sr_bytes items = sr_read_bytes(&reader, (size_t)sr_read_u16(&reader) * ITEM_BYTES);
+    for (size_t i = 0; hidden != NULL && i < hidden->count; i++) {
+        struct sr_subject subject =
+            sr_subject_named(sr_view_cipher(store->writer), hidden->list[i].prefix);
+        for (size_t at = 0; at < items.size; at += ITEM_BYTES) {
+            if (memcmp(items.data + at, subject.id, SR_SUBJECT_ID_BYTES) == 0) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 /* Wipes @key. */
@@ -98,7 +120,7 @@ int sr_subject_answer_open(struct sr_store *store, struct sr_outcome *outcome, s
     struct sr_reader reader = sr_reader_of(body->data, body->size);
     uint8_t key[SR_KEY_BYTES];
     int status = SR_CORRUPT;
-    if (join_keys(store, &reader, key) &&
+    if (!lists_hidden(store, reader) && join_keys(store, &reader, key) &&
         sr_reader_left(&reader) >= SR_SALT_BYTES + SR_SEAL_TAG_BYTES) {
         struct sr_sealer *sealer = sealer_of(key, body->data + reader.offset);
         sr_buf_consume(body, reader.offset + SR_SALT_BYTES);

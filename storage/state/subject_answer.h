@@ -18,8 +18,8 @@
 int sr_subject_answer_remember(struct sr_store *store, const struct sr_request_name *name,
                                uint64_t digest, const struct sr_outcome *outcome, bool without_body,
                                const struct sr_buf *shown, struct sr_err *err);
-/* Open the remembered @outcome if it is sealed. Without its keys it becomes ANSWER_FORGOTTEN.
- * SR_CRYPTO. */
+/* Open the remembered @outcome if it is sealed. Without its keys, or while one of its
+ * subjects is hidden, it becomes ANSWER_FORGOTTEN. SR_CRYPTO. */
 int sr_subject_answer_open(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err);
 
 #endif

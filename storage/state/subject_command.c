@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/subject.h"
+#include "storage/mvcc/hidden.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/range.h"
 
@@ -187,6 +188,9 @@ static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBi
     struct admission *admission = arg;
     struct sr_store *store = admission->store;
     struct sr_bytes sealed = sr_bytes_from(*value);
+    if (is_put && sr_hidden_find(store->parts[SR_PART_ERASURE], key) != NULL) {
+        return SR_API_SUBJECT_HIDDEN;
+    }
     size_t size =
         sr_subject_patterns_match(admission->patterns, key, admission->command->key_epoch);
     if (size == 0) {

@@ -35,7 +35,7 @@ enum sr_api_error sr_subject_command_seal(struct sr_subject_sealer *sealer,
 /* Whether the node that sealed @command has seen rows for all its subjects that still hold. */
 bool sr_subjects_are_known(const struct sr_store *store, const Strongroom__Command *command);
 /* Bring @patterns up to date, check that each value of @command is sealed as it must be now, and
- * open those of compares in place. SUBJECT_KEY_CHANGED, TOO_MANY_SUBJECTS. */
+ * open those of compares in place. SUBJECT_KEY_CHANGED, SUBJECT_HIDDEN, TOO_MANY_SUBJECTS. */
 enum sr_api_error sr_subject_command_admit(struct sr_store *store,
                                            struct sr_subject_patterns *patterns,
                                            const Strongroom__Command *command);

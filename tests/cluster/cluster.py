@@ -127,6 +127,7 @@ class Node:
         self.offsite = None
         self.audit = None
         self.subjects = None  # erasure.subjects
+        self.grace_period_ms = 0  # erasure.grace_period_ms; None: the default
         self.places = None  # peer.places
         self.administrators = None  # cluster.administrators
         self.bootstrap_delay_ms = 0
@@ -157,7 +158,9 @@ class Node:
                      **({"places": self.places} if self.places else {})},
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
             "storage": {"disk_reserve_bytes": 1 << 20, **self.cluster.storage},
-            **({"erasure": {"subjects": self.subjects}} if self.subjects else {}),
+            **({"erasure": {"subjects": self.subjects,
+                            **({} if self.grace_period_ms is None else
+                               {"grace_period_ms": self.grace_period_ms})}} if self.subjects else {}),
             **({"image": self.image} if self.image else {}),
             **({"offsite": self.offsite} if self.offsite else {}),
             **({"audit": self.audit} if self.audit else {}),

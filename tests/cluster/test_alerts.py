@@ -64,6 +64,8 @@ CASES = {
     "RollbackCheckTimedOut": (3, "rollback_check_timeouts_total", "1", "0", {"process_start_time_seconds": "0"}),
     "RollbackCheckConflict": (3, "rollback_check_conflicts_total", "0 1", "0", {}),
     "DiskDoesNotAnswer": (1, "log_disk_waits_seconds", "11", "2", {}),
+    "ErasureBurst": (5, "erasure_requests_total", "0 11", "0 1 2 3", {}),
+    "ManySubjectsHidden": (1, "hidden_subjects", "101", "100", {}),
     "ErasureOpen": (1500, "erasures_pending", "1", "1 1 0", {}),
     "ErasureBlocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),

@@ -155,6 +155,8 @@ METHODS = [
     ("strongroom.v1.Cluster/SnapshotForget", field(1, "none"), ROOT),
     ("strongroom.v1.Cluster/UserUnlock", field(1, "nobody"), ROOT),
     ("strongroom.v1.Erasure/Erase", field(1, "none"), ROOT),
+    ("strongroom.v1.Erasure/Cancel", field(1, "none"), ROOT),
+    ("strongroom.v1.Erasure/Confirm", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Status", b"", ROOT),
     ("grpc.health.v1.Health/Check", b"", ALL),
     ("grpc.health.v1.Health/Watch", b"", ALL),

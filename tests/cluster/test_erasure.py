@@ -148,7 +148,8 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     cluster.start()
     put(node, HER + b"old", b"from before the pattern")
     there.wait_shipped()
-    reload(node, {"erasure.subjects": ["person/*/"]})  # the only full backup knows no pattern
+    # The only full backup knows no pattern.
+    reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period_ms": 0})
     wait_for(lambda: status(node).record.patterns, "the pattern")
     put(node, HER + b"notes", SECRET)
     put(node, b"person/1/notes", b"one")
@@ -191,6 +192,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     second.write_bytes(new_keys)
 
     assert restore_anew(there).returncode == 0
+    node.subjects = "[]"  # no pattern, but the grace period of 0
     assert records(there.start(section)) == state  # the patterns come with it
     there.wait_shipped()
     erase(cluster, "person/1/", "--wait", "0")
