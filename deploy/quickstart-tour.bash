@@ -127,7 +127,9 @@ tour_restore() {
     check 3 '' 'strongroom get person/4712/allergy --profile nurse'
 }
 
+# Removes the cluster. After a failure, it first prints the end of the logs, which are removed too.
 end_tour() {
+    [ $? -ne 1 ] || tail -n 5 "$dir"/n?/log >&2 2>/dev/null || true
     [ ! -d "$dir/tour" ] || touch "$dir/tour/stop"
     wait
     cd /
