@@ -31,15 +31,20 @@ eventually() {
     done
 }
 
-# A user with its own certificate, and a profile of that name.
+# A profile for the certificate of that name.
+add_profile() {
+    strongroom profile set "$1" --endpoints "$(endpoints)" --cacert "$dir/pki/ca.crt" \
+        --cert "$dir/pki/$1.crt" --key "$dir/pki/$1.key"
+}
+
+# A user with its own certificate and profile, who may read and write the keys with prefix $2.
 add_user() {
     strongroom pki client "$1" --dir pki
     strongroom user add "$1" --no-password
     strongroom role add "$1"
     strongroom role grant-permission "$1" readwrite "$2" --prefix
     strongroom user grant-role "$1" "$1"
-    strongroom profile set "$1" --endpoints "$(endpoints)" --cacert "$dir/pki/ca.crt" \
-        --cert "$dir/pki/$1.crt" --key "$dir/pki/$1.key"
+    add_profile "$1"
 }
 
 tour_write() {
@@ -102,8 +107,9 @@ tour_audit() {
 }
 
 tour_erasure() {
-    step "Erase a person."
-    check 0 '' "strongroom erase person/4712/ --reason 'GDPR request' --yes"
+    step "Erase a person. Their key is destroyed after 7 days, or when a second administrator confirms."
+    check 0 '^hidden person/4712/' "strongroom erase person/4712/ --reason 'GDPR request' --yes"
+    check 0 '^complete' "strongroom erase person/4712/ --confirm --reason checked --yes --profile officer | tail -n 1"
 }
 
 tour_restore() {
@@ -152,6 +158,7 @@ tour() {
     mkdir tour
     eval "$(client_env)"
     export STRONGROOM_PROFILES=$dir/tour/profiles.json STRONGROOM_TIMEOUT=$ready_within_s
+    add_profile officer >/dev/null
     add_user nurse person/ >/dev/null
     add_user billing invoice/ >/dev/null
     say "A temporary cluster is running: three nodes in three zones, with backups to another directory."
