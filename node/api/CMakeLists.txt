@@ -61,4 +61,4 @@ strongroom_library(sr_api
         watcher.c
         watches.c
         write.c
-    LINK sr_archive sr_cluster sr_etcd PkgConfig::libargon2 PkgConfig::libcrypt)
+    LINK sr_archive sr_backup_policy sr_cluster sr_etcd PkgConfig::libargon2 PkgConfig::libcrypt)
