@@ -62,7 +62,8 @@ class Usage:
     def of(pids, directory):
         device = os.stat(directory).st_dev
         disk = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-        total = Usage(written_bytes=int(disk.read_text().split()[6]) * 512)
+        # A file system such as overlayfs or Btrfs has no device of its own. The count stays 0 there.
+        total = Usage(written_bytes=int(disk.read_text().split()[6]) * 512 if disk.exists() else 0)
         for pid in pids:
             total.cpu_s += time.clock_gettime(~pid << 3 | 2)  # as clock_getcpuclockid(3) makes it
         return total

@@ -12,6 +12,7 @@ import urllib.request
 import pytest
 from cluster import BUILD, ROOT, wait_for
 from dev_node import run
+from runbook import blocks_of
 
 QUICKSTART = ROOT / "deploy/quickstart"
 
@@ -76,4 +77,8 @@ def test_the_tour_passes_its_checks_and_leaves_nothing(place):
     printed = run(QUICKSTART, "tour", *options).stdout
     assert re.findall(r"^(\d)\. ", printed, re.M) == list("123456")
     assert "lost: 0." in printed and "All checks passed" in printed
+
+    def without_numbers(text):
+        return re.sub(r"\d+", "N", text.strip())
+    assert without_numbers(printed) == without_numbers(blocks_of(ROOT / "README.md", "text")[0])
     assert not directory.exists() and is_free(base)

@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the commands and programs of the README. test_quickstart.py compares its transcript of the tour."""
+
+import re
+import shlex
+import shutil
+import sys
+
+import pytest
+from cluster import BUILD, ROOT, STRONGROOM
+from dev_node import run
+from runbook import blocks_of
+from test_quickstart import place  # noqa: F401
+
+README = ROOT / "README.md"
+START, USE, TOUR, TESTS, BENCHMARK = blocks_of(README, "sh")
+
+
+def test_the_quickstart(place):  # noqa: F811
+    directory, _, options = place
+    script = (START + " " + shlex.join(map(str, options)) + "\n"
+              + re.sub(r"deploy/quickstart \w+", lambda found: f"{found[0]} --dir {shlex.quote(str(directory))}", USE))
+    printed = run("bash", "-ec", script, cwd=ROOT).stdout
+    assert "person/4711/allergy\npenicillin\n" in printed and not directory.exists()
+
+
+def test_other_scripts_run_the_remaining_commands():
+    assert [line.split("#")[0].strip() for line in TESTS.splitlines()] == ["tests/run", "tests/run --all"]
+    assert 'tests/run" --all' in (ROOT / ".ci/run").read_text()
+    for command in (START, TOUR, "tests/run"):
+        assert f"timed {command}\n" in (ROOT / "tests/systems/run").read_text()
+
+
+def test_the_benchmark(tmp_path):
+    shorter = f" --keys 200 --seconds 0.2 --passes 1 --settle 0 --rows put1 --dir {tmp_path} --port-base 11100"
+    assert "÷ etcd" in run("bash", "-ec", BENCHMARK + shorter, cwd=ROOT).stdout
+
+
+@pytest.mark.parametrize("language", ["c", "go", "python"])
+def test_the_programs(tmp_path, language):
+    source = tmp_path / f"main.{language}"
+    source.write_text(blocks_of(README, language)[0] + "\n")
+    command = [tmp_path / "main"]
+    if language == "c":
+        run("cmake", "--install", BUILD, "--prefix", tmp_path)
+        run("sh", "-c", "cc -Wall -Werror -o main main.c $(pkg-config --cflags --libs strongroom)", cwd=tmp_path,
+            env={"PKG_CONFIG_PATH": tmp_path / "lib/pkgconfig"})
+    elif language == "go":
+        from programs import program
+        program("client")  # skips without Go, and compiles the dependencies
+        run(shutil.which("go"), "build", "-buildvcs=false", "-o", *command, source, cwd=ROOT / "tests/peers")
+    else:
+        command = [sys.executable, source]
+    assert run(STRONGROOM, "dev", "--", *command, env={"LD_LIBRARY_PATH": tmp_path / "lib"}).stdout == "penicillin\n"
+
+
+def test_the_links():
+    for target in re.findall(r'(?:\]\(|src=")([^)"#]+)', re.sub(r"(?s)```.*?```", "", README.read_text())):
+        assert (ROOT / target).exists(), target
