@@ -46,18 +46,18 @@ class Server:
     def client(self):
         return Client("localhost", self.port, self.ca, ACCESS_KEY, SECRET_KEY, REGION)
 
-    def is_ready(self):
-        return answers(self.client())
-
     def start(self):
+        """Does not wait until it is ready."""
         make_certificates(self.dir)
         (self.dir / "data").mkdir()
         with open(self.dir / "log", "wb") as log:
             self.process = subprocess.Popen(
                 self.command(), cwd=self.dir, env={**os.environ, "HOME": str(self.dir), **self.environment},
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=end_with_parent)
+
+    def wait_ready(self):
         deadline = time.monotonic() + 120
-        while not self.is_ready():
+        while not answers(self.client()):
             assert self.process.poll() is None and time.monotonic() < deadline, (self.dir / "log").read_text()[-3000:]
             time.sleep(0.1)
 

@@ -22,18 +22,25 @@ bucket_numbers = itertools.count(1)
 
 @pytest.fixture(scope="module")
 def server_of(tmp_path_factory):
-    """server_of(name): one of servers.py, started at its first use."""
-    started, all_servers = {}, []
+    """server_of(name): one of servers.py. All start at once, because SeaweedFS takes long to become ready."""
+    started, skipped = {}, {}
 
     def get(name):
-        if name not in started:
-            all_servers.append(getattr(servers, name)(tmp_path_factory.mktemp(name)))
-            all_servers[-1].start()
-            started[name] = all_servers[-1]
+        if name in skipped:
+            raise skipped[name]
+        started[name].wait_ready()
         return started[name]
-    yield get
-    for server in all_servers:
-        server.close()
+    try:
+        for name in "SeaweedFS", "Minio", "Rclone":
+            started[name] = getattr(servers, name)(tmp_path_factory.mktemp(name))
+            try:
+                started[name].start()
+            except pytest.skip.Exception as reason:
+                skipped[name] = reason
+        yield get
+    finally:
+        for server in started.values():
+            server.close()
 
 
 @pytest.fixture
@@ -44,7 +51,7 @@ def fleet_on(server_of, tmp_path):
     def make(name, lock=False):
         server, bucket = server_of(name), f"bucket-{next(bucket_numbers)}"
         server.client().make_bucket(bucket, lock=lock)
-        fleet = Fleet(S3Target(server, bucket, tmp_path), tmp_path, claim_timeout_ms=2000, drill=False)
+        fleet = Fleet(S3Target(server, bucket, tmp_path), tmp_path, claim_timeout_ms=1000, drill=False)
         del fleet.cluster.nodes[1:]
         made.append(fleet)
         return fleet
