@@ -1,5 +1,6 @@
 strongroom_test(schedule test_schedule.c sr_backup_policy)
 strongroom_test(retention test_retention.c sr_backup_policy)
+strongroom_test(readable test_readable.c sr_backup_policy)
 strongroom_test(marks test_revision_times.c sr_backup_policy)
 strongroom_test(offsite_lane test_job.c sr_backup_jobs)
 strongroom_test(offsite_prune test_prune.c sr_backup_jobs)
