@@ -153,8 +153,12 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     cluster, node = there.cluster, there.nodes[0]
     cluster.nodes = [node]
     node.offsite["retention"] = {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "changes_days": 0}
+    node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
     node.write_config()
     cluster.start()
+    wait_for(lambda: status(node).record.patterns, "the first pattern")
+    erase(cluster, "staff/1/", "--wait", "0")
+    wait_for(lambda: status(node).holders[0].destroyed == 1, "the first erasure")
     put(node, b"person/1/old", b"legacy value")
     old = put(node, b"person/1/old", b"legacy value, too")
     cluster.strongroom("snapshot", "now")
@@ -162,8 +166,8 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     needles = {"value": b"legacy value"}
     assert Investigator(there.key).read_node(node).finds(needles)
     start_with_subjects(cluster)
-    put(node, b"person/2/notes", b"flu")
-    assert not erase(cluster, "person/2/")["readable_backups"] and records(node, revision=old)
+    wait_for(lambda: len(status(node).record.patterns) == 2, "the second pattern")
+    assert not status(node).readable_backups and records(node, revision=old)
 
     told = erase(cluster, HER)
     assert told["complete"] and told["compacted"]

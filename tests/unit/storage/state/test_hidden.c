@@ -167,6 +167,9 @@ static void test_only_a_subject_with_legacy_values_compacts_the_history(void **s
     applied(fixture, sealed(fixture, put_text("q/new/", "v")));
     applied(fixture, erase("q/new/"));
     assert_int_equal(sr_store_compact_revision(fixture->store), -1);
+    Strongroom__ErasureRecord *record = sr_store_erasure(fixture->store);
+    assert_null(record->legacy); /* so no backup is listed */
+    sr_erasure_free(record);
     const char *subjects[] = {"q/deleted/", "q/live/"};
     for (size_t i = 0; i < 2; i++) {
         applied(fixture, hide(subjects[i]));
