@@ -196,9 +196,9 @@ static void test_requests_beyond_the_limits_change_nothing(void **state)
     }
     sr_free(value);
     apply_fails(fixture, hide("p/large/"), SR_API_SUBJECT_TOO_LARGE);
-    applied(fixture, del(delete_request("p/large/0", "")));
+    assert_int_equal(count_at(fixture, 0), SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES);
+    applied(fixture, del(delete_request("p/large/", "p/large0")));
     applied(fixture, hide("p/large/"));
-    assert_int_equal(count_at(fixture, 0), 0);
 
     enum sr_api_error error = SR_API_NONE;
     size_t count = 0;
@@ -207,8 +207,8 @@ static void test_requests_beyond_the_limits_change_nothing(void **state)
         error = apply(fixture, hide(key))->error;
     }
     assert_int_equal(error, SR_API_TOO_MANY_HIDDEN);
+    apply_fails(fixture, cancel(key), SR_API_SUBJECT_NOT_HIDDEN);
     applied(fixture, cancel("p/large/"));
-    assert_int_equal(count_at(fixture, 0), SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES - 1);
 }
 
 int main(void)
