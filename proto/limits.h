@@ -21,6 +21,9 @@
  * look at single keys, locks and elections at one key for each client that waits. Reads and deletes
  * on their own have no such limit, nor have transactions that only read, which run in slices. */
 #define SR_TXN_WORK_MAX 250000
+/* Deleted keys count toward that only in a transaction that covers one key with more intervals than
+ * this, in its compares and both branches. A lock or an election has two. */
+#define SR_TXN_FREE_PASSES_MAX 8
 /* How deep messages may be nested. protobuf-c recurses without a limit, so a deeper one is refused
  * before. etcd's budget rule allows a txn inside a txn 127 times, at two message levels each. */
 #define SR_MESSAGE_DEPTH_MAX 300

@@ -30,6 +30,7 @@ struct sr_version {
 struct sr_work {
     size_t left;
     int64_t compacted; /* -1: all count */
+    size_t on_deleted; /* how much of the work so far was spent on deleted keys */
 };
 
 static inline void sr_work_spend(struct sr_work *work, size_t spent)

@@ -155,7 +155,9 @@ int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *r
         }
         scan->key = (struct sr_bytes){scan->key_bytes, key.size};
         scan->started = true;
+        size_t before = work->left;
         sr_work_spend(work, !version.tombstone || version.mod_revision > work->compacted);
+        work->on_deleted += version.tombstone ? before - work->left : 0;
         if (!version.tombstone && sr_view_hides(scan->view, key) == NULL) {
             break;
         }

@@ -34,8 +34,10 @@ static int find_path(struct run *run, const Etcdserverpb__TxnRequest *txn, size_
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_change *change = run->change;
-    struct sr_work work = {.left = work_max > 0 ? work_max : SIZE_MAX,
-                           .compacted = change->compact_revision};
+    struct sr_work work = {.left = work_max > 0 ? work_max : SIZE_MAX, .compacted = INT64_MAX};
+    if (work_max > 0 && sr_txn_counts_deleted(txn)) {
+        work.compacted = change->compact_revision;
+    }
     int status =
         sr_txn_path_decide(&run->path, txn, change->view, change->read_revision, &work, err);
     if (status == SR_OK && work_max > 0) {

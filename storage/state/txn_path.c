@@ -7,6 +7,7 @@
 #include "storage/state/txn_path.h"
 
 #include "base/check.h"
+#include "proto/limits.h"
 
 bool sr_txn_path_next(struct sr_txn_path *path)
 {
@@ -74,9 +75,8 @@ struct weighing {
     size_t operation; /* the number of the next one on the way */
 };
 
-/* Count the names of @interval, whatever revision the request reads. Existing and deleted keys are
- * counted together. That is at least as many as there were at any time since the last
- * compaction. */
+/* Count the names of @interval, whatever revision the request reads. With the deleted keys, that is
+ * at least as many as there were at any time since the last compaction. */
 static int count_names(const struct weighing *at, const struct sr_interval *interval,
                        bool with_values, struct sr_err *err)
 {
@@ -176,6 +176,58 @@ int sr_txn_path_weigh(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *
     struct weighing at = {.path = path, .view = view, .work = work};
     path->offset = 0;
     return weigh(&at, txn, err);
+}
+
+/* ---- Whether deleted keys count ---- */
+
+/* As many as a transaction without nested ones can have. */
+#define INTERVALS_MAX ((size_t)3 * SR_TXN_OPS_MAX)
+
+struct intervals {
+    struct sr_interval list[INTERVALS_MAX];
+    size_t count; /* including those that did not fit */
+};
+
+static void add_interval(struct intervals *all, ProtobufCBinaryData key, ProtobufCBinaryData end)
+{
+    if (end.len > 0 && all->count++ < INTERVALS_MAX) {
+        all->list[all->count - 1] = (struct sr_interval){sr_bytes_from(key), sr_bytes_from(end)};
+    }
+}
+
+static void collect_intervals(struct intervals *all, const Etcdserverpb__TxnRequest *txn)
+{
+    for (size_t i = 0; i < txn->n_compare; i++) {
+        add_interval(all, txn->compare[i]->key, txn->compare[i]->range_end);
+    }
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) {
+            add_interval(all, op->request_range->key, op->request_range->range_end);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            add_interval(all, op->request_delete_range->key, op->request_delete_range->range_end);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            collect_intervals(all, op->request_txn);
+        }
+    }
+}
+
+/* Where the most intervals overlap, one of them begins. */
+bool sr_txn_counts_deleted(const Etcdserverpb__TxnRequest *txn)
+{
+    struct intervals all;
+    all.count = 0;
+    collect_intervals(&all, txn);
+    bool counts = all.count > INTERVALS_MAX;
+    for (size_t i = 0; !counts && i < all.count; i++) {
+        size_t passes = 0;
+        for (size_t k = 0; k < all.count; k++) {
+            passes += sr_interval_contains(&all.list[k], all.list[i].begin);
+        }
+        counts = passes > SR_TXN_FREE_PASSES_MAX;
+    }
+    return counts;
 }
 
 /* ---- Whether there is anything to weigh ---- */

@@ -45,4 +45,10 @@ int sr_txn_path_weigh(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *
 bool sr_txn_path_next(struct sr_txn_path *path);
 void sr_txn_path_close(struct sr_txn_path *path);
 
+/* Whether deleted keys count toward the work of @txn: only if more than SR_TXN_FREE_PASSES_MAX of
+ * its intervals cover one key, or if it has more intervals than are possible without nesting. This
+ * depends on the request alone, so an ordinary transaction never fails because history has grown.
+ */
+bool sr_txn_counts_deleted(const Etcdserverpb__TxnRequest *txn);
+
 #endif

@@ -192,6 +192,7 @@ struct sr_txn_weight {
     const Etcdserverpb__TxnRequest *request;
     struct sr_txn_path path;
     bool decided;
+    bool counts_deleted;
     size_t left;
 };
 
@@ -199,6 +200,7 @@ struct sr_txn_weight *sr_txn_weight_new(const Etcdserverpb__TxnRequest *request)
 {
     struct sr_txn_weight *weight = sr_zalloc(sizeof(*weight));
     weight->request = request;
+    weight->counts_deleted = sr_txn_counts_deleted(request);
     weight->left = SR_TXN_WORK_MAX;
     return weight;
 }
@@ -224,7 +226,8 @@ int sr_txn_weight_step(struct sr_txn_weight *weight, struct sr_view *view, size_
     if (status == SR_OK) {
         status = sr_txn_path_weigh(&weight->path, weight->request, view, &work, err);
     }
-    weight->left -= granted - work.left;
+    /* Deleted keys always count toward the slice, so that it ends in time. */
+    weight->left -= granted - work.left - (weight->counts_deleted ? 0 : work.on_deleted);
     return status == SR_AGAIN && weight->left == 0
                ? refuse_read(SR_API_TXN_TOO_LONG, ret_error, err)
                : status;

@@ -124,6 +124,7 @@ CASES = {
 ELSEWHERE = {
     "APPLY_UNPACK_BYTES_MAX": "tests/unit/proto/test_command.c",
     "RESPONSE_BYTES_MAX": "tests/unit/storage/state/test_txn.c",
+    "TXN_FREE_PASSES_MAX": "tests/unit/storage/state/test_txn.c",
     "TXN_WORK_MAX": "tests/unit/node/api/test_work.c, tests/attack/test_heavy_transactions.py",
     "REMEMBERED_REQUESTS_MAX": "tests/unit/storage/mvcc/test_request_ids.c",
     "TIMED_REQUESTS_MAX": "likewise",

@@ -93,6 +93,36 @@ static void transactions_that_would_hold_up_all_writes_are_refused(void **state)
     assert_int_equal(consensus.proposal_count, proposals);
 }
 
+/* Every holder of a lock leaves a deleted key behind. */
+static void deleted_keys_do_not_disable_an_ordinary_transaction(void **state)
+{
+    struct world *world = *state;
+    struct txn txn;
+    Etcdserverpb__DeleteRangeRequest all = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    all.key = bytes("key");
+    all.range_end = bytes("l");
+    put_many(world, "key", SR_TXN_WORK_MAX / SR_TXN_FREE_PASSES_MAX + 1);
+    struct test_call *test = call(world, "/etcdserverpb.KV/DeleteRange", &all.base);
+    commit(world);
+    turns(world);
+    protobuf_c_message_free_unpacked(
+        expect_reply(test, &etcdserverpb__delete_range_response__descriptor), NULL);
+
+    txn_init(&txn, 0, SR_TXN_FREE_PASSES_MAX, true);
+    test = call(world, TXN, &txn.request.base);
+    turns(world);
+    expect_open(test);
+    commit(world);
+    turns(world);
+    protobuf_c_message_free_unpacked(expect_reply(test, &etcdserverpb__txn_response__descriptor),
+                                     NULL);
+
+    txn_init(&txn, 0, SR_TXN_FREE_PASSES_MAX + 1, true);
+    test = call(world, TXN, &txn.request.base);
+    turns(world);
+    expect_error(test, SR_API_TXN_TOO_LONG);
+}
+
 /* The state may have grown until a transaction is applied. Members of before would refuse to apply
  * a command that says how much work it may cost. */
 static void a_transaction_says_what_it_may_cost_once_all_members_know(void **state)
@@ -149,6 +179,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(reading_transactions_let_others_in_between),
         TEST(transactions_that_would_hold_up_all_writes_are_refused),
+        TEST(deleted_keys_do_not_disable_an_ordinary_transaction),
         TEST(large_answers_wait_for_memory),
         TEST(a_transaction_says_what_it_may_cost_once_all_members_know),
     };

@@ -457,7 +457,25 @@ static const struct sr_outcome *apply_within(struct fixture *fixture,
     return apply(fixture, command);
 }
 
-/* Ten keys, five of them deleted: any look at all of them counts ten, wherever they are stored. */
+/* A transaction that makes @passes passes over the keys "k..." costs exactly @work. */
+static void expect_work(struct fixture *fixture, size_t passes, uint64_t work)
+{
+    Etcdserverpb__TxnRequest *request = txn_request();
+    when(request, compare_new("k", "l", VERSION, GREATER));
+    for (size_t i = 1; i < passes; i++) {
+        then(request, op_range(range_request("k", "l")));
+    }
+    then(request, op_delete(delete_request("x", "y")));
+    then(request, op_put(put_request("done", "1")));
+    int64_t revision = sr_store_revision(fixture->store);
+    assert_int_equal(apply_within(fixture, request, work)->error, SR_API_TXN_TOO_LONG);
+    assert_int_equal(sr_store_revision(fixture->store), revision);
+    assert_int_equal(apply_within(fixture, request, work + 1)->error, SR_API_NONE);
+    assert_int_equal(sr_store_revision(fixture->store), revision + 1);
+}
+
+/* Ten keys, five of them deleted, wherever they are stored. Each pass over them counts five, or ten
+ * in a transaction with too many passes. */
 static void what_a_transaction_looks_at_is_the_same_on_all_nodes(void **state)
 {
     struct fixture *fixture = *state;
@@ -467,16 +485,10 @@ static void what_a_transaction_looks_at_is_the_same_on_all_nodes(void **state)
     }
     applied(fixture, del(delete_request("kc", "kh")));
     for (int round = 0; round < 3; round++) {
-        Etcdserverpb__TxnRequest *request = txn_request();
-        when(request, compare_new("k", "l", VERSION, GREATER));
-        then(request, op_range(range_request("k", "l")));
-        then(request, op_delete(delete_request("x", "y")));
-        then(request, op_put(put_request("done", "1")));
-        int64_t revision = sr_store_revision(fixture->store);
-        assert_int_equal(apply_within(fixture, request, 20)->error, SR_API_TXN_TOO_LONG);
-        assert_int_equal(sr_store_revision(fixture->store), revision);
-        assert_int_equal(apply_within(fixture, request, 21)->error, SR_API_NONE);
-        assert_int_equal(sr_store_revision(fixture->store), revision + 1);
+        expect_work(fixture, 2, 10);
+        expect_work(fixture, SR_TXN_FREE_PASSES_MAX, UINT64_C(5) * SR_TXN_FREE_PASSES_MAX);
+        expect_work(fixture, SR_TXN_FREE_PASSES_MAX + 1,
+                    UINT64_C(10) * (SR_TXN_FREE_PASSES_MAX + 1));
         if (round == 0) {
             fixture_flush(fixture);
         } else {
