@@ -71,7 +71,7 @@ enum sr_grpc_code {
     X(UNHEALTHY, UNAVAILABLE, "etcdserver: unhealthy cluster")                                     \
     X(NOT_FOR_LEARNER, UNAVAILABLE, "etcdserver: rpc not supported for learner")                   \
     X(KEY_TOO_LONG, INVALID_ARGUMENT,                                                              \
-      "strongroom: key is longer than 465 bytes, the longest that can be stored")                  \
+      "strongroom: key is longer than 32768 bytes, the longest that can be stored")                \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                                      \
       "strongroom: response is larger than 256 MiB: ask for it in pages, with limit")              \
     X(TXN_TOO_LONG, INVALID_ARGUMENT,                                                              \

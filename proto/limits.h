@@ -8,8 +8,9 @@
 
 /* ---- Client requests ---- */
 
-/* LMDB keys are at most 511 bytes: 31 cipher blocks of 15 + 1 bytes, and 8 bytes of revision. */
-#define SR_KEY_BYTES_MAX 465
+/* etcd limits keys only by the request size. Vault needs about 60 bytes for each part of a path,
+ * and an S3 object name has up to 1,024. Keys of more than 465 bytes cost more (decision 0086). */
+#define SR_KEY_BYTES_MAX 32768
 /* etcd's --max-request-bytes: what one replicated command may weigh. */
 #define SR_REQUEST_BYTES_MAX (1536 * 1024)
 /* etcd's gRPC bound: the request limit and 512 KiB of overhead. */
@@ -107,14 +108,16 @@
 /* Answers of all connections that are being made or sent: room for two of the largest. Beyond,
  * reads wait, and clients that hardly take their answers are cut off. */
 #define SR_ANSWER_BYTES_MAX ((size_t)512 * 1024 * 1024)
-/* One message of a client that sends several in a call. It fits into the first window of a stream,
- * and has room for a watch of the longest range. */
-#define SR_STREAM_MESSAGE_BYTES_MAX ((uint32_t)32 * 1024)
+/* One message of a client that sends several in a call. It has room for a watch of the longest
+ * range. */
+#define SR_STREAM_MESSAGE_BYTES_MAX ((uint32_t)2 * SR_KEY_BYTES_MAX + 2048)
 /* Messages of a stream that its client has not taken yet. While less than half of this waits, one
  * more message may be larger. */
 #define SR_STREAM_BYTES_WAITING_MAX ((size_t)1024 * 1024)
-/* Watchers on a node, of about 240 bytes each, and their names. More are refused. */
-#define SR_WATCHERS_MAX (1 << 20)
+/* Watchers on a node, of about 240 bytes each, and all their keys and range ends. More are
+ * rejected. */
+#define SR_WATCHERS_MAX           (1 << 20)
+#define SR_WATCHED_KEYS_BYTES_MAX ((int64_t)256 * 1024 * 1024)
 /* One message of a RangeStream, unless a single value is larger. */
 #define SR_RANGE_CHUNK_BYTES_MAX ((size_t)256 * 1024)
 /* Bytes a second that any line can carry. Slower bodies are refused after half a minute. */
@@ -283,6 +286,8 @@
 /* Prefixes whose reads are audited: in one node's configuration, and in the policy. */
 #define SR_AUDIT_READS_MAX        64
 #define SR_AUDIT_POLICY_READS_MAX 1024
+/* One of these prefixes. The policy must fit into the first chunk of a snapshot. */
+#define SR_AUDIT_PREFIX_BYTES_MAX 465
 
 /* What the audit keeps of a connection: the serial number of its certificate, and its address. */
 #define SR_SERIAL_BYTES_MAX 20

@@ -87,9 +87,9 @@ struct strongroom_request_id {
     uint8_t bytes[16];
 };
 
-#define STRONGROOM_KEY_MAX 465 /* bytes; an etcd takes longer keys */
+#define STRONGROOM_KEY_MAX 32768 /* bytes; etcd accepts longer keys */
 
-/* A lock that was taken, or an election that was won. It is a plain value: copy it. */
+/* A lock that was taken, or an election that was won. It is a plain value of 32 KiB: copy it. */
 struct strongroom_lock {
     int64_t token; /* the fencing token: each later holder has a greater one */
     int64_t lease; /* the lock ends with it */

@@ -84,12 +84,10 @@ void service_audit_refused(struct sr_service *service, const struct sr_call *cal
 {
     struct sr_audit_description *description = &service->audit->description;
     struct service_audit_budget *budget = budget_of(service->audit, call->actor, kind_of(outcome));
-    struct sr_reader keys = sr_reader_of(description->keys.data, description->keys.size);
-    description->keys.size = sr_audit_keys_take(&keys, REFUSAL_BYTES_MAX).size;
     if (description->detail.size > REFUSAL_BYTES_MAX) {
         description->detail.size = REFUSAL_BYTES_MAX;
     }
-    if (sr_reader_left(&keys) > 0) {
+    if (sr_audit_keys_shorten(&description->keys, REFUSAL_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");
     }
     if (budget->spent < BUDGET && can_record(service) &&

@@ -53,14 +53,13 @@ static bool is_empty(const struct sr_interval *interval)
            sr_bytes_compare(interval->begin, interval->end) >= 0;
 }
 
-/* The same keys, by bounds that take little memory: no key is as long as these. The end keeps a
- * byte more, so that it stays behind the beginning. */
-static struct sr_interval shortened(struct sr_interval interval)
+static bool has_room(const struct service_watches *watches, const struct sr_interval *interval)
 {
-    size_t most = SR_KEY_BYTES_MAX + 1;
-    interval.begin.size = interval.begin.size < most ? interval.begin.size : most;
-    interval.end.size = interval.end.size <= most ? interval.end.size : most + 1;
-    return interval;
+    const struct sr_watch_metrics *metrics = watches->service->context->watch_metrics;
+    return sr_gauge_read(&metrics->watchers) < SR_WATCHERS_MAX &&
+           sr_gauge_read(&metrics->key_bytes) +
+                   (int64_t)(interval->begin.size + interval->end.size) <=
+               SR_WATCHED_KEYS_BYTES_MAX;
 }
 
 static bool create_watcher(struct service_watches *watches, struct watch_stream *stream,
@@ -80,10 +79,9 @@ static bool create_watcher(struct service_watches *watches, struct watch_stream 
     if (is_empty(&interval)) {
         return refuse_watcher(watches, stream, published, "mvcc: watcher range is empty");
     }
-    if (sr_gauge_read(&watches->service->context->watch_metrics->watchers) >= SR_WATCHERS_MAX) {
+    if (!has_room(watches, &interval)) {
         return refuse_watcher(watches, stream, published, "strongroom: too many watchers");
     }
-    interval = shortened(interval);
     int64_t id = request->watch_id;
     if (id != 0 && (id == NO_WATCH_ID || watcher_find(watches, stream, id) != NULL)) {
         return refuse_watcher(watches, stream, published,

@@ -113,6 +113,15 @@ struct watcher *watcher_find(const struct service_watches *watches,
     return NULL;
 }
 
+/* Count @watcher, with @sign 1, or stop counting it, with -1. */
+static void count_watcher(struct service_watches *watches, const struct watcher *watcher, int sign)
+{
+    struct sr_interval interval = watch_set_interval(watcher->set);
+    sr_gauge_add(&metrics_of(watches)->watchers, sign);
+    sr_gauge_add(&metrics_of(watches)->key_bytes,
+                 sign * (int64_t)(interval.begin.size + interval.end.size));
+}
+
 void watcher_add(struct service_watches *watches, struct watch_stream *stream, int64_t id,
                  const Etcdserverpb__WatchCreateRequest *request,
                  const struct sr_interval *interval, int64_t published)
@@ -139,7 +148,7 @@ void watcher_add(struct service_watches *watches, struct watch_stream *stream, i
     watcher->by_id.hash = hash_of(watches, stream, id);
     table_add(&watches->by_id, &watcher->by_id);
     watcher->set = watch_index_get(&watches->index, interval);
-    sr_gauge_add(&metrics_of(watches)->watchers, 1);
+    count_watcher(watches, watcher, 1);
     if (watcher->place.revision > published) {
         enter_live(watches, watcher, published);
     } else {
@@ -155,7 +164,7 @@ void watcher_free(struct service_watches *watches, struct watcher *watcher)
     watcher_leave(watches, watcher);
     sr_list_remove(&watcher->of_stream);
     table_remove(&watches->by_id, &watcher->by_id);
+    count_watcher(watches, watcher, -1);
     watch_index_release(&watches->index, watcher->set);
-    sr_gauge_add(&metrics_of(watches)->watchers, -1);
     sr_free(watcher);
 }

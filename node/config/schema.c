@@ -164,7 +164,7 @@ static const cyaml_schema_field_t login_fields[] = {
     CYAML_FIELD_END};
 
 static const cyaml_schema_value_t prefix_value = {
-    CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 0, SR_KEY_BYTES_MAX)};
+    CYAML_VALUE_STRING(CYAML_FLAG_POINTER, char *, 0, SR_AUDIT_PREFIX_BYTES_MAX)};
 
 static const cyaml_schema_field_t audit_fields[] = {
     FIELD_BOOL(AUDIT, enabled),

@@ -3,7 +3,7 @@
  * Requests of several messages, as gRPC streams them: watches, and renewals of leases. What comes
  * gathers in the call's body, and goes to the service message by message. The window of the stream
  * is given back only for what the service has taken. So a client that sends faster than that has at
- * most one window here.
+ * most one window here. Only an incomplete message that may not fit into the window gets more.
  */
 #include <string.h>
 
@@ -14,6 +14,13 @@
 
 /* The window is given back in steps of at least this. */
 #define REFILL_BYTES_MIN ((size_t)16 * 1024)
+/* What an incomplete message gets beyond the window, once it has filled half of that. This is
+ * enough for the largest message as JSON. */
+#define CREDIT_BYTES ((size_t)48 * 1024)
+
+_Static_assert(SR_STREAM_MESSAGE_BYTES_MAX / 3 * 4 + 1024 <
+                   RPC_STREAM_WINDOW_BYTES + CREDIT_BYTES - REFILL_BYTES_MIN,
+               "the largest message can arrive");
 
 /* Get the message at @at of the body. False: it has not come as a whole, or the call was refused.
  */
@@ -114,10 +121,13 @@ static void refill_window(struct rpc_call *call)
     struct rpc_connection *connection = call->connection;
     int32_t received =
         nghttp2_session_get_stream_effective_recv_data_length(connection->session, call->stream_id);
-    if (!call->half_closed && received > 0 &&
-        (size_t)received >= call->body.size + REFILL_BYTES_MIN) {
+    size_t held = call->body.size;
+    if (!call->is_paused && held > RPC_STREAM_WINDOW_BYTES / 2) {
+        held -= held < CREDIT_BYTES ? held : CREDIT_BYTES;
+    }
+    if (!call->half_closed && received > 0 && (size_t)received >= held + REFILL_BYTES_MIN) {
         nghttp2_submit_window_update(connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
-                                     received - (int32_t)call->body.size);
+                                     received - (int32_t)held);
         rpc_connection_mark_dirty(connection);
     }
 }
@@ -166,7 +176,7 @@ void rpc_stream_take(struct rpc_call *call, const uint8_t *data, size_t size)
         return;
     }
     sr_buf_append(&call->body, data, size);
-    sr_check(call->body.size <= RPC_STREAM_WINDOW_BYTES);
+    sr_check(call->body.size <= RPC_STREAM_WINDOW_BYTES + CREDIT_BYTES);
     go_on(call);
 }
 

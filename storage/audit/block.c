@@ -87,7 +87,8 @@ bool sr_audit_draft_add(struct sr_audit_draft *draft, const struct sr_audit_entr
     append_difference(out, &draft->revision, entry->revision);
     for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
         struct sr_bytes field = entry->fields[i];
-        field.size = field.size < SR_AUDIT_FIELD_BYTES_MAX ? field.size : SR_AUDIT_FIELD_BYTES_MAX;
+        size_t most = i == SR_AUDIT_KEYS ? SR_AUDIT_KEYS_BYTES_MAX : SR_AUDIT_FIELD_BYTES_MAX;
+        field.size = field.size < most ? field.size : most;
         if (!sr_bytes_equal(
                 field, (struct sr_bytes){out->data + draft->fields[i].at, draft->fields[i].size})) {
             out->data[mask_at] |= (uint8_t)(1u << i);

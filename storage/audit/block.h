@@ -18,6 +18,7 @@
 #define SR_AUDIT_HASH_BYTES      32
 #define SR_AUDIT_SALT_KEY_BYTES  32
 #define SR_AUDIT_FIELD_BYTES_MAX ((size_t)32 * 1024)
+#define SR_AUDIT_KEYS_BYTES_MAX  ((size_t)65 * 1024) /* room for the longest range */
 #define SR_AUDIT_BLOCK_BYTES_MAX ((size_t)512 * 1024)
 
 /* The chain after the entry @number, which ends a block. All zeros before the first. */
@@ -79,7 +80,8 @@ struct sr_audit_draft {
     } fields[SR_AUDIT_FIELDS];
 };
 
-/* Add @entry, whose number is ignored. Fields are cut at SR_AUDIT_FIELD_BYTES_MAX. Returns whether
+/* Add @entry, whose number is ignored. Fields are cut at SR_AUDIT_FIELD_BYTES_MAX, keys at
+ * SR_AUDIT_KEYS_BYTES_MAX. Returns whether
  * the block is full, and must be ended. */
 bool sr_audit_draft_add(struct sr_audit_draft *draft, const struct sr_audit_entry *entry);
 

@@ -119,10 +119,32 @@ struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max)
     if (sr_reader_left(reader) <= bytes_max) {
         return sr_read_bytes(reader, sr_reader_left(reader));
     }
-    while (sr_audit_keys_next(&ahead, &key) && ahead.offset - reader->offset <= bytes_max) {
+    while (sr_audit_keys_next(&ahead, &key) &&
+           (size == 0 || ahead.offset - reader->offset <= bytes_max)) {
         size = ahead.offset - reader->offset;
     }
     return sr_read_bytes(reader, size);
+}
+
+bool sr_audit_keys_shorten(struct sr_buf *keys, size_t bytes_max)
+{
+    struct sr_reader reader = sr_reader_of(keys->data, keys->size);
+    struct sr_audit_key key;
+    if (keys->size <= bytes_max) {
+        return false;
+    }
+    keys->size = sr_audit_keys_take(&reader, bytes_max).size;
+    reader = sr_reader_of(keys->data, keys->size);
+    if (keys->size > bytes_max && sr_audit_keys_next(&reader, &key)) {
+        struct sr_buf first = {0};
+        size_t most = bytes_max / 2 - 8;
+        key.begin.size = key.begin.size < most ? key.begin.size : most;
+        key.end.size = key.end.size < most ? key.end.size : most;
+        sr_audit_keys_add(&first, key.use, key.begin, key.end);
+        sr_buf_wipe(keys);
+        *keys = first;
+    }
+    return true;
 }
 
 bool sr_audit_keys_touch(struct sr_bytes keys, struct sr_bytes wanted, bool is_prefix)

@@ -42,8 +42,12 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request);
 /* Read the next one. False: there is none. */
 bool sr_audit_keys_next(struct sr_reader *reader, struct sr_audit_key *ret);
 
-/* Read as many as @bytes_max can hold, which is 1024 or more. */
+/* Read as many as @bytes_max can hold, but at least one. */
 struct sr_bytes sr_audit_keys_take(struct sr_reader *reader, size_t bytes_max);
+
+/* Keep as many as @bytes_max can hold, which is 1024 or more. If the first is too long, keep its
+ * beginning. Returns whether anything was dropped. */
+bool sr_audit_keys_shorten(struct sr_buf *keys, size_t bytes_max);
 
 /* Whether one of @keys includes @wanted, or with @is_prefix any key that begins with it. */
 bool sr_audit_keys_touch(struct sr_bytes keys, struct sr_bytes wanted, bool is_prefix);

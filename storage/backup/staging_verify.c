@@ -5,7 +5,6 @@
  */
 #include <string.h>
 
-#include "base/secret.h"
 #include "storage/backup/staging_impl.h"
 #include "storage/mvcc/event.h"
 
@@ -24,20 +23,12 @@ struct reading {
 static int add_event(struct reading *reading, const struct sr_event *event,
                      const struct sr_buf *plain, struct sr_err *err)
 {
-    uint8_t name[SR_KEY_BYTES_MAX];
     struct sr_snapshot_version version = {.version = event->version,
+                                          .key = event->key,
                                           .value = {plain->data, event->version.value_size}};
-    size_t size = 0;
-    int status = sr_key_decode(reading->store->lmdb.codec, event->encrypted_name,
-                               event->encrypted_name_size, name, &size, err);
 
-    if (status != SR_OK) {
-        return status;
-    }
-    version.key = (struct sr_bytes){name, size};
     sr_buf_clear(&reading->packed);
     sr_snapshot_version_pack(&version, &reading->packed);
-    sr_secret_wipe(name, size);
     if (EVP_DigestUpdate(reading->sum, reading->packed.data, reading->packed.size) != 1) {
         return sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     }

@@ -5,6 +5,7 @@
  */
 #include "storage/keys/name_cipher.h"
 
+#include <openssl/evp.h>
 #include <stdatomic.h>
 #include <string.h>
 
@@ -16,6 +17,19 @@
 #define DATA_BYTES   15 /* bytes of the name in each block */
 #define MARKER_MORE  16
 #define SUFFIX_BYTES 8
+#define GROUP_FILL   0xff /* as a marker, it is above that of any name */
+
+_Static_assert(SR_SHORT_NAME_BYTES_MAX == SR_LINK_BYTES / SR_NAME_BLOCK_BYTES * DATA_BYTES,
+               "the first part holds a short name");
+
+static void encrypt_blocks(const struct sr_keycodec *codec, uint8_t *data, size_t size)
+{
+    if (codec->native) {
+        sr_keycodec_native_encrypt(codec, data, size / SR_NAME_BLOCK_BYTES);
+    } else {
+        sr_keycodec_evp_encrypt(codec, data, size / SR_NAME_BLOCK_BYTES);
+    }
+}
 
 struct sr_keycodec *sr_keycodec_from(const uint8_t key[SR_KEY_BYTES],
                                      const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native)
@@ -28,6 +42,8 @@ struct sr_keycodec *sr_keycodec_from(const uint8_t key[SR_KEY_BYTES],
     } else {
         codec->evp = sr_keycodec_evp_new(key);
     }
+    memset(codec->grouped, GROUP_FILL, sizeof(codec->grouped));
+    encrypt_blocks(codec, codec->grouped, sizeof(codec->grouped));
     return codec;
 }
 
@@ -78,74 +94,132 @@ size_t sr_encrypted_name_size(size_t size)
     return block_count(size) * SR_NAME_BLOCK_BYTES;
 }
 
+/* The plaintext with which the group of @link begins. @ret may be @link. */
+static void begin_group(const uint8_t link[SR_LINK_BYTES], uint8_t ret[SR_GROUP_BYTES])
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+
+    sr_check(EVP_Digest(link, SR_LINK_BYTES, digest, NULL, EVP_sha256(), NULL) == 1);
+    memset(ret, GROUP_FILL, SR_NAME_BLOCK_BYTES);
+    memcpy(ret + SR_NAME_BLOCK_BYTES, digest, SR_NAME_BLOCK_BYTES);
+}
+
+void sr_key_group(const struct sr_keycodec *codec, const uint8_t link[SR_LINK_BYTES],
+                  uint8_t ret_group[SR_GROUP_BYTES])
+{
+    begin_group(link, ret_group);
+    encrypt_blocks(codec, ret_group, SR_GROUP_BYTES);
+}
+
+bool sr_key_is_grouped(const struct sr_keycodec *codec, const uint8_t *part)
+{
+    return memcmp(part, codec->grouped, sizeof(codec->grouped)) == 0;
+}
+
+size_t sr_key_encode_links(const struct sr_keycodec *codec, struct sr_bytes name,
+                           struct sr_buf *links,
+                           uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
+{
+    sr_check(name.size <= SR_KEY_BYTES_MAX);
+    uint8_t *part = ret_encrypted_name;
+    size_t at = 0;
+
+    for (; name.size > DATA_BYTES; name.data += DATA_BYTES, name.size -= DATA_BYTES) {
+        memcpy(part + at, name.data, DATA_BYTES);
+        part[at + DATA_BYTES] = MARKER_MORE;
+        at += SR_NAME_BLOCK_BYTES;
+        if (at == SR_LINK_BYTES) {
+            encrypt_blocks(codec, part, at);
+            if (links != NULL) {
+                sr_buf_append(links, part, at);
+            }
+            begin_group(part, part);
+            at = SR_GROUP_BYTES;
+        }
+    }
+    memset(part + at, 0, SR_NAME_BLOCK_BYTES);
+    if (name.size > 0) {
+        memcpy(part + at, name.data, name.size);
+    }
+    part[at + DATA_BYTES] = (uint8_t)name.size;
+    encrypt_blocks(codec, part, at + SR_NAME_BLOCK_BYTES);
+    return at + SR_NAME_BLOCK_BYTES;
+}
+
 size_t sr_key_encode(const struct sr_keycodec *codec, const uint8_t *name, size_t size,
                      uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
 {
-    sr_check(size <= SR_KEY_BYTES_MAX);
-    size_t blocks = block_count(size);
-    uint8_t *block = ret_encrypted_name;
-
-    for (size_t i = 0; i + 1 < blocks; i++, block += SR_NAME_BLOCK_BYTES) {
-        memcpy(block, name + i * DATA_BYTES, DATA_BYTES);
-        block[DATA_BYTES] = MARKER_MORE;
-    }
-    size_t rest = size - (blocks - 1) * DATA_BYTES;
-    memset(block, 0, SR_NAME_BLOCK_BYTES);
-    if (rest > 0) {
-        memcpy(block, name + (blocks - 1) * DATA_BYTES, rest);
-    }
-    block[DATA_BYTES] = (uint8_t)rest;
-    if (codec->native) {
-        sr_keycodec_native_encrypt(codec, ret_encrypted_name, blocks);
-    } else {
-        sr_keycodec_evp_encrypt(codec, ret_encrypted_name, blocks);
-    }
-    return blocks * SR_NAME_BLOCK_BYTES;
+    return sr_key_encode_links(codec, (struct sr_bytes){name, size}, NULL, ret_encrypted_name);
 }
 
-/* Join the blocks of a decrypted name, in place. Only what encoding produces is accepted, so no two
- * encrypted names stand for the same name. */
-static int join_blocks(const uint8_t *plain, size_t blocks, uint8_t *ret_name, size_t *ret_size)
+/* Append the bytes in the blocks of @plain, from offset @at on, to @name. Only what encoding
+ * produces is accepted, so no two encrypted names stand for the same name. */
+static bool join_blocks(struct sr_bytes plain, size_t at, bool is_link, struct sr_buf *name)
 {
-    size_t size = 0;
-    for (size_t i = 0; i < blocks; i++) {
-        const uint8_t *block = plain + i * SR_NAME_BLOCK_BYTES;
+    for (; at < plain.size; at += SR_NAME_BLOCK_BYTES) {
+        const uint8_t *block = plain.data + at;
         uint8_t marker = block[DATA_BYTES];
-        bool last = i + 1 == blocks;
+        bool last = !is_link && at + SR_NAME_BLOCK_BYTES == plain.size;
         size_t used = last ? marker : DATA_BYTES;
-        if (last ? marker > DATA_BYTES || (marker == 0 && i > 0) : marker != MARKER_MORE) {
-            return 0;
+        if (last ? marker > DATA_BYTES || (marker == 0 && at > 0) : marker != MARKER_MORE) {
+            return false;
         }
         for (size_t k = used; k < DATA_BYTES; k++) {
             if (block[k] != 0) {
-                return 0;
+                return false;
             }
         }
-        memcpy(ret_name + size, block, used);
-        size += used;
+        sr_buf_append(name, block, used);
     }
-    *ret_size = size;
-    return 1;
+    return true;
 }
 
-int sr_key_decode(const struct sr_keycodec *codec, const uint8_t *encrypted_name,
-                  size_t encrypted_name_size, uint8_t ret_name[SR_KEY_BYTES_MAX], size_t *ret_size,
-                  struct sr_err *err)
+/* Append the plaintext of @part to @name. @before is the link before it, or NULL. */
+static bool decode_part(const struct sr_keycodec *codec, const uint8_t *before,
+                        struct sr_bytes part, bool is_link, struct sr_buf *name)
 {
     uint8_t plain[SR_ENCRYPTED_NAME_BYTES_MAX];
-    size_t blocks = encrypted_name_size / SR_NAME_BLOCK_BYTES;
+    uint8_t group[SR_GROUP_BYTES];
 
-    if (encrypted_name_size == 0 || encrypted_name_size > sizeof(plain) ||
-        encrypted_name_size % SR_NAME_BLOCK_BYTES != 0) {
-        return sr_err_set(err, SR_CORRUPT, "encrypted name of %zu bytes", encrypted_name_size);
-    }
-    memcpy(plain, encrypted_name, encrypted_name_size);
+    memcpy(plain, part.data, part.size);
     if (codec->native) {
-        sr_keycodec_native_decrypt(codec, plain, blocks);
+        sr_keycodec_native_decrypt(codec, plain, part.size / SR_NAME_BLOCK_BYTES);
     } else {
-        sr_keycodec_evp_decrypt(codec, plain, blocks);
+        sr_keycodec_evp_decrypt(codec, plain, part.size / SR_NAME_BLOCK_BYTES);
     }
-    if (!join_blocks(plain, blocks, ret_name, ret_size)) {
+    if (before != NULL) {
+        begin_group(before, group);
+        if (part.size <= sizeof(group) || memcmp(plain, group, sizeof(group)) != 0) {
+            return false;
+        }
+    }
+    return join_blocks((struct sr_bytes){plain, part.size}, before != NULL ? sizeof(group) : 0,
+                       is_link, name);
+}
+
+int sr_key_decode(const struct sr_keycodec *codec, struct sr_bytes links,
+                  struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err)
+{
+    const uint8_t *before = NULL;
+    bool is_valid = true;
+
+    if (encrypted_name.size == 0 || encrypted_name.size > SR_ENCRYPTED_NAME_BYTES_MAX ||
+        encrypted_name.size % SR_NAME_BLOCK_BYTES != 0 || links.size % SR_LINK_BYTES != 0) {
+        return sr_err_set(err, SR_CORRUPT, "encrypted name of %zu bytes",
+                          links.size + encrypted_name.size);
+    }
+    if (links.size + encrypted_name.size >= name->capacity) {
+        sr_buf_wipe(name); /* growing would leave a copy of the last name behind */
+        sr_buf_reserve(name, links.size + encrypted_name.size + 1);
+    }
+    sr_buf_clear(name);
+    for (size_t at = 0; is_valid && at < links.size; at += SR_LINK_BYTES) {
+        is_valid = decode_part(codec, before, (struct sr_bytes){links.data + at, SR_LINK_BYTES},
+                               true, name);
+        before = links.data + at;
+    }
+    if (!is_valid || !decode_part(codec, before, encrypted_name, false, name) ||
+        name->size > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "encrypted name does not decrypt to one");
     }
     return SR_OK;

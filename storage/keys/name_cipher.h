@@ -12,6 +12,17 @@
  *
  * To compare two encrypted names, find the first block that differs. Decrypt it on both sides and
  * compare the bytes. The order is that of memcmp, and a name comes after its own prefixes.
+ *
+ * An LMDB key has room for 31 blocks. A longer name is cut into parts that are encrypted separately
+ * (decision 0086). Each part but the last is a *link*: 31 blocks, all marked 16. The last part is
+ * the name's encrypted name, and identifies it.
+ *
+ *   first part     up to 465 bytes of the name
+ *   further parts  16 bytes 0xff, the first 16 bytes of the SHA-256 of the encrypted link before,
+ *                  and up to 435 bytes of the name
+ *
+ * The parts that follow one link share these first two blocks, and form its *group*. Groups sort
+ * after all first parts. Names are in order if each link is replaced by its group.
  */
 #ifndef SR_STORAGE_KEYS_NAME_CIPHER_H
 #define SR_STORAGE_KEYS_NAME_CIPHER_H
@@ -19,15 +30,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "proto/limits.h"
 #include "storage/keys/keyring.h"
 
 #define SR_NAME_BLOCK_BYTES 16
 /* 31 blocks. */
-#define SR_ENCRYPTED_NAME_BYTES_MAX ((SR_KEY_BYTES_MAX / 15) * SR_NAME_BLOCK_BYTES)
-
-_Static_assert(SR_KEY_BYTES_MAX % 15 == 0, "a full last block carries 15 bytes");
+#define SR_ENCRYPTED_NAME_BYTES_MAX 496
+#define SR_LINK_BYTES               SR_ENCRYPTED_NAME_BYTES_MAX
+#define SR_GROUP_BYTES              32
+/* The longest name without links. */
+#define SR_SHORT_NAME_BYTES_MAX 465
 
 struct sr_keycodec;
 
@@ -42,16 +56,26 @@ int sr_keycodec_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr
                     struct sr_err *err);
 void sr_keycodec_free(struct sr_keycodec *codec); /* wipes; NULL is fine */
 
-/* The size that a name of @size bytes has when encrypted: 16 for every 15 bytes or part of them,
- * and at least 16. */
+/* The size that a name of @size bytes, without links, has when encrypted: 16 for every 15 bytes or
+ * part of them, and at least 16. */
 size_t sr_encrypted_name_size(size_t size);
 /* @size is at most SR_KEY_BYTES_MAX. Returns the number of bytes written to @ret_encrypted_name. */
 size_t sr_key_encode(const struct sr_keycodec *codec, const uint8_t *name, size_t size,
                      uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
-/* SR_CORRUPT when the bytes are no encrypted name. */
-int sr_key_decode(const struct sr_keycodec *codec, const uint8_t *encrypted_name,
-                  size_t encrypted_name_size, uint8_t ret_name[SR_KEY_BYTES_MAX], size_t *ret_size,
-                  struct sr_err *err);
+/* The same, and append the name's links, if it has any, to @links. */
+size_t sr_key_encode_links(const struct sr_keycodec *codec, struct sr_bytes name,
+                           struct sr_buf *links,
+                           uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
+/* Set @name to the plaintext; the caller wipes it. SR_CORRUPT when the bytes are no encrypted name,
+ * or @links are not exactly its links. So an authentic encrypted name authenticates its links. */
+int sr_key_decode(const struct sr_keycodec *codec, struct sr_bytes links,
+                  struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err);
+
+/* Get the bytes with which all parts in the group of @link begin. */
+void sr_key_group(const struct sr_keycodec *codec, const uint8_t link[SR_LINK_BYTES],
+                  uint8_t ret_group[SR_GROUP_BYTES]);
+/* Whether @part, of at least one block, belongs to any group. */
+bool sr_key_is_grouped(const struct sr_keycodec *codec, const uint8_t *part);
 
 /* Compare two index keys `encrypted name || suffix8`: by name, then by the 8-byte suffix, which is
  * in the clear. Any bytes have a place in this order: a key whose size is not 8 modulo 16 comes

@@ -21,6 +21,7 @@ struct sr_keycodec {
     uint8_t encrypt_keys[SR_AES_ROUND_KEYS][SR_NAME_BLOCK_BYTES];
     uint8_t decrypt_keys[SR_AES_ROUND_KEYS][SR_NAME_BLOCK_BYTES];
     uint8_t iv[SR_NAME_BLOCK_BYTES];
+    uint8_t grouped[SR_NAME_BLOCK_BYTES]; /* the first block of every group, encrypted */
     bool native;
     struct sr_keycodec_evp *evp; /* when not native */
 };

@@ -13,7 +13,7 @@
  */
 #include "base/alloc.h"
 #include "base/check.h"
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/links.h"
 #include "storage/mvcc/store_internal.h"
 
 /* Events are read in groups, so that no cursor is open on the log table while it is changed. */
@@ -67,19 +67,18 @@ static int parse_event(const MDB_val *key, const MDB_val *data, struct event *re
                        struct sr_err *err)
 {
     const uint8_t *bytes = key->mv_data;
-    struct sr_record record;
+    struct sr_bytes name;
 
     if (key->mv_size != SR_LOG_KEY_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "log: a key of %zu bytes", key->mv_size);
     }
     ret->revision = (int64_t)sr_get_u64(bytes);
     ret->sub = sr_get_u32(bytes + 8);
-    if (sr_record_split(data, ret->revision, &record, NULL) != SR_OK || bytes[12] != 0 ||
-        bytes[13] != 0) {
+    if (!sr_record_name(data, &name) || bytes[12] != 0 || bytes[13] != 0) {
         return damaged(ret->revision, "impossible record", err);
     }
-    ret->key.encrypted_name_size = record.encrypted_name.size;
-    memcpy(ret->key.bytes, record.encrypted_name.data, record.encrypted_name.size);
+    ret->key.encrypted_name_size = name.size;
+    memcpy(ret->key.bytes, name.data, name.size);
     return SR_OK;
 }
 
@@ -199,6 +198,27 @@ static int remove_older(struct slice *slice, struct event *event, struct sr_err 
     return status;
 }
 
+/* Remove the tombstone at the idx cursor, and the links that only its key has needed. */
+static int remove_tombstone(struct slice *slice, const struct event *event,
+                            const struct sr_version *version, struct sr_err *err)
+{
+    struct sr_store *store = slice->store;
+    struct sr_buf links = {0};
+    int status = sr_key_is_grouped(store->lmdb.codec, event->key.bytes)
+                     ? sr_record_links(slice->log, version, &links, err)
+                     : SR_OK;
+
+    if (status == SR_OK) {
+        status = remove_version(slice, event->key.encrypted_name_size, version, err);
+    }
+    if (status == SR_OK) {
+        status = sr_links_prune(&store->lmdb, &store->decryptor, slice->idx,
+                                (struct sr_bytes){links.data, links.size}, err);
+    }
+    sr_buf_close(&links);
+    return status;
+}
+
 static int work_on(struct slice *slice, struct event *event, struct sr_err *err)
 {
     struct sr_version version = {0};
@@ -211,10 +231,7 @@ static int work_on(struct slice *slice, struct event *event, struct sr_err *err)
         return status;
     }
     status = find_version(slice, event, &version, err);
-    if (status == SR_OK) {
-        status = remove_version(slice, event->key.encrypted_name_size, &version, err);
-    }
-    return status;
+    return status == SR_OK ? remove_tombstone(slice, event, &version, err) : status;
 }
 
 static int work_through(struct slice *slice, struct sr_compaction *compaction, size_t events_max,

@@ -102,8 +102,9 @@ static int read_name(struct sr_event_reader *reader, struct sr_event *ret, struc
     int status = sr_record_split(&stored, ret->version.mod_revision, &reader->parts, err);
 
     if (status == SR_OK) {
-        ret->encrypted_name_size = reader->parts.encrypted_name.size;
-        memcpy(ret->encrypted_name, reader->parts.encrypted_name.data, ret->encrypted_name_size);
+        status = sr_key_decode(reader->decryptor->lmdb->codec, reader->parts.links,
+                               reader->parts.encrypted_name, &reader->key, err);
+        ret->key = (struct sr_bytes){reader->key.data, reader->key.size};
     }
     return status;
 }
@@ -149,6 +150,7 @@ int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub
 
 void sr_event_reader_close(struct sr_event_reader *reader)
 {
+    sr_buf_wipe(&reader->key);
     sr_buf_wipe(&reader->plain);
     sr_buf_close(&reader->record);
 }

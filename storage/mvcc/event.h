@@ -8,8 +8,7 @@
 #include "storage/mvcc/record.h"
 
 struct sr_event {
-    uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX];
-    size_t encrypted_name_size;
+    struct sr_bytes key; /* decrypted; valid until the reader reads again */
     struct sr_version version;
 };
 
@@ -20,6 +19,7 @@ struct sr_event_reader {
     uintptr_t checked_page; /* its address, in pages */
     struct sr_buf record;   /* of the last event */
     struct sr_record parts; /* of that */
+    struct sr_buf key;      /* its key */
     struct sr_buf plain;    /* its value */
 };
 

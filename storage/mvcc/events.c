@@ -7,7 +7,6 @@
 #include "storage/mvcc/events.h"
 
 #include "base/check.h"
-#include "base/secret.h"
 #include "storage/mvcc/store_internal.h"
 
 /* The table that has the events of @revision. NULL: they are in LMDB. */
@@ -47,7 +46,6 @@ void sr_events_open(struct sr_events *events, struct sr_view *view, int64_t revi
 void sr_events_close(struct sr_events *events)
 {
     sr_event_reader_close(&events->stored);
-    sr_secret_wipe(events->name, sizeof(events->name));
 }
 
 static void move_to(struct sr_events *events, int64_t revision, uint32_t sub)
@@ -84,7 +82,7 @@ static int step_in_table(struct sr_events *events, const struct sr_memtable *tab
 }
 
 /* The same in LMDB. */
-static int step_in_lmdb(struct sr_events *events, struct sr_err *err)
+static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct sr_err *err)
 {
     struct sr_event_reader *reader = &events->stored;
     int64_t last = stored_until(events->view);
@@ -98,14 +96,11 @@ static int step_in_lmdb(struct sr_events *events, struct sr_err *err)
         move_to(events, last + 1, 0);
         return SR_AGAIN;
     }
-    if (status == SR_OK) {
-        status = sr_key_decode(events->view->store->lmdb.codec, event.encrypted_name,
-                               event.encrypted_name_size, events->name, &events->key.size, err);
-    }
     if (status != SR_OK) {
         return status;
     }
-    events->key.data = events->name;
+    events->key = event.key;
+    sr_work_spend_key(work, event.key);
     move_to(events, event.version.mod_revision, event.version.sub + 1);
     if (!is_wanted(events)) {
         return SR_AGAIN;
@@ -133,7 +128,8 @@ int sr_events_next(struct sr_events *events, struct sr_work *work, struct sr_err
             return SR_AGAIN;
         }
         sr_work_spend(work, 1);
-        status = table != NULL ? step_in_table(events, table) : step_in_lmdb(events, &view->err);
+        status =
+            table != NULL ? step_in_table(events, table) : step_in_lmdb(events, work, &view->err);
     }
     if (status != SR_OK) {
         return sr_view_failed(view, err);

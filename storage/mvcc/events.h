@@ -25,7 +25,6 @@ struct sr_events {
     /* Where it was found. */
     const struct sr_memtable_entry *entry; /* NULL: not in a memtable */
     struct sr_event_reader stored;
-    uint8_t name[SR_KEY_BYTES_MAX];
 };
 
 /* Begin at (@revision, @sub). With @interval, read only the events of its keys. The view and the

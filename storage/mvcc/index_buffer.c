@@ -6,8 +6,8 @@
 #include "storage/mvcc/index_buffer.h"
 
 #include "base/check.h"
-#include "base/secret.h"
 #include "storage/mvcc/event.h"
+#include "storage/mvcc/links.h"
 #include "storage/mvcc/store_internal.h"
 
 /* How many leaf pages of the index one transaction should change at most. LMDB holds them in memory
@@ -19,24 +19,14 @@ static size_t entries_of(const struct sr_memtable *memtable)
     return atomic_load_explicit(&memtable->entries, memory_order_relaxed);
 }
 
-/* ---- Open ---- */
-
-static int gather_event(struct sr_store *store, const struct sr_event *event, struct sr_err *err)
+/* What an entry counts toward SR_INDEX_BUFFER_VALUE_BYTES_MAX. The bound on entries does not limit
+ * the memory of long keys, nor the pages that their links change: so they count several times. */
+static size_t cost_of(size_t key_size, const struct sr_version *version)
 {
-    uint8_t name[SR_KEY_BYTES_MAX];
-    size_t size;
-    int status = sr_key_decode(store->lmdb.codec, event->encrypted_name, event->encrypted_name_size,
-                               name, &size, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
-    sr_memtable_add_header(store->index_buffer.filling, (struct sr_bytes){name, size},
-                           &event->version);
-    store->index_buffer.filling_value_bytes += event->version.value_size;
-    sr_secret_wipe(name, size);
-    return SR_OK;
+    return version->value_size + (key_size > SR_SHORT_NAME_BYTES_MAX ? 4 * key_size : 0);
 }
+
+/* ---- Open ---- */
 
 static int gather_events(struct sr_store *store, struct sr_event_reader *reader, struct sr_err *err)
 {
@@ -56,10 +46,8 @@ static int gather_events(struct sr_store *store, struct sr_event_reader *reader,
             return sr_err_set(err, SR_CORRUPT, "log: revision %lld is beyond the last one, %lld",
                               (long long)revision, (long long)last);
         }
-        status = gather_event(store, &event, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        sr_memtable_add_header(store->index_buffer.filling, event.key, &event.version);
+        store->index_buffer.filling_value_bytes += cost_of(event.key.size, &event.version);
     }
 }
 
@@ -116,7 +104,7 @@ void sr_index_buffer_fill(struct sr_store *store, const struct sr_memtable *memt
 
     sr_memtable_add_headers(store->index_buffer.filling, memtable);
     for (; entry != NULL; entry = sr_memtable_log_next(entry)) {
-        store->index_buffer.filling_value_bytes += entry->version.value_size;
+        store->index_buffer.filling_value_bytes += cost_of(entry->key_size, &entry->version);
     }
 }
 
@@ -142,12 +130,16 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     MDB_val data;
     int status;
 
+    sr_buf_clear(scratch);
     idx_key.encrypted_name_size =
-        sr_key_encode(lmdb->codec, entry->key, entry->key_size, idx_key.bytes);
+        sr_key_encode_links(lmdb->codec, sr_memtable_key(entry), scratch, idx_key.bytes);
     sr_idx_key_set_revision(&idx_key, revision);
-    status = sr_header_seal(lmdb, mdb_cursor_txn(cursor),
-                            (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
-                            &entry->version, scratch, err);
+    status = sr_links_add(lmdb, cursor, (struct sr_bytes){scratch->data, scratch->size}, err);
+    if (status == SR_OK) {
+        status = sr_header_seal(lmdb, mdb_cursor_txn(cursor),
+                                (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
+                                &entry->version, scratch, err);
+    }
     if (status != SR_OK) {
         return status;
     }

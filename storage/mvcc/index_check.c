@@ -4,15 +4,16 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "storage/mvcc/links.h"
 #include "storage/mvcc/pages.h"
-#include "storage/mvcc/record.h"
 
 struct index {
     const struct sr_lmdb *lmdb;
     MDB_txn *txn;
     struct sr_decryptor decryptor;
     int64_t indexed;
-    uint64_t sum; /* of the hashes of the versions seen so far */
+    uint64_t sum;   /* of the hashes of the versions seen so far */
+    uint64_t links; /* the same for links */
 };
 
 static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
@@ -32,6 +33,8 @@ static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, st
     if (status == SR_OK && version.mod_revision <= index->indexed) {
         index->sum +=
             sr_table_digest_version(&index->lmdb->digests, version.mod_revision, version.sub);
+    } else if (status == SR_OK && version.mod_revision == SR_LINK_REVISION) {
+        index->links += sr_table_digest_link(&index->lmdb->digests, sr_lmdb_val(key));
     }
     return status;
 }
@@ -71,6 +74,9 @@ static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *pa
     sr_decryptor_close(&index.decryptor);
     if (status == SR_OK && index.sum != lmdb->digests.sums[SR_DIGEST_LOG]) {
         return sr_err_set(err, SR_CORRUPT, "index and log do not have the same versions");
+    }
+    if (status == SR_OK && index.links != lmdb->digests.sums[SR_DIGEST_LINKS]) {
+        return sr_err_set(err, SR_CORRUPT, "index: a link was removed or added");
     }
     return status;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A row's key is the lease's id and the encrypted name of the key. Its value is sealed and empty:
- * it shows that we have written the row.
+ * it shows that we have written the row. The links of a long key precede it.
  */
 #include "storage/mvcc/lease_keys.h"
 
@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/secret.h"
 #include "storage/mvcc/hidden.h"
 
 #define ID_BYTES      8
@@ -17,11 +16,12 @@
 
 _Static_assert(ROW_BYTES_MAX <= 511, "LMDB's longest key");
 
+/* @links, which may be NULL, gets those of @name. */
 static size_t pack_row(const struct sr_lmdb *lmdb, int64_t lease, struct sr_bytes name,
-                       uint8_t out[ROW_BYTES_MAX])
+                       struct sr_buf *links, uint8_t out[ROW_BYTES_MAX])
 {
     sr_put_u64(out, (uint64_t)lease);
-    return ID_BYTES + sr_key_encode(lmdb->codec, name.data, name.size, out + ID_BYTES);
+    return ID_BYTES + sr_key_encode_links(lmdb->codec, name, links, out + ID_BYTES);
 }
 
 static bool is_of(const MDB_val *row, const uint8_t id[ID_BYTES])
@@ -57,8 +57,8 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_
                    struct sr_buf *sealed, struct sr_err *err)
 {
     uint8_t row[ROW_BYTES_MAX];
-    size_t size = pack_row(lmdb, lease, name, row);
     sr_buf_clear(sealed);
+    size_t size = pack_row(lmdb, lease, name, sealed, row);
     int status = sr_sealed_value_make(lmdb, txn, SR_DOMAIN_LEASE, (struct sr_bytes){row, size},
                                       (struct sr_bytes){0}, sealed, err);
     if (status != SR_OK) {
@@ -75,7 +75,7 @@ static int delete_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct 
                       struct sr_err *err)
 {
     uint8_t row[ROW_BYTES_MAX];
-    MDB_val key = {pack_row(lmdb, lease, name, row), row};
+    MDB_val key = {pack_row(lmdb, lease, name, NULL, row), row};
     int code = mdb_del(txn, lmdb->attached, &key, NULL);
     if (code == 0) {
         sr_table_digest_remove(&lmdb->digests, SR_DIGEST_ATTACHED, key);
@@ -147,27 +147,26 @@ static int take_row(struct sr_lease_search *search, struct sr_view *view, const 
 {
     struct sr_bytes whole = {row->mv_data, row->mv_size};
     uint8_t nothing[1];
-    uint8_t name[SR_KEY_BYTES_MAX];
-    size_t size = 0;
-    if (row->mv_size > ROW_BYTES_MAX || value->mv_size != SR_SEALED_OVERHEAD_BYTES) {
+    if (row->mv_size > ROW_BYTES_MAX ||
+        value->mv_size % SR_LINK_BYTES != SR_SEALED_OVERHEAD_BYTES) {
         (void)sr_err_set(&view->err, SR_CORRUPT, "a key of a lease: bad size");
         return sr_view_failed(view, err);
     }
-    int status = sr_sealed_value_open(&view->decryptor, view->txn, SR_DOMAIN_LEASE, whole,
-                                      (struct sr_bytes){value->mv_data, value->mv_size}, nothing,
-                                      &view->err);
+    struct sr_bytes links = {value->mv_data, value->mv_size - SR_SEALED_OVERHEAD_BYTES};
+    struct sr_bytes sealed = {links.data + links.size, SR_SEALED_OVERHEAD_BYTES};
+    int status = sr_sealed_value_open(&view->decryptor, view->txn, SR_DOMAIN_LEASE, whole, sealed,
+                                      nothing, &view->err);
     if (status == SR_OK) {
         search->last_size = whole.size - ID_BYTES;
         memcpy(search->last, whole.data + ID_BYTES, search->last_size);
-        status = sr_key_decode(view->store->lmdb.codec, search->last, search->last_size, name,
-                               &size, &view->err);
+        status = sr_key_decode(view->store->lmdb.codec, links,
+                               (struct sr_bytes){search->last, search->last_size}, &search->name,
+                               &view->err);
     }
     if (status != SR_OK) {
         return sr_view_failed(view, err);
     }
-    status = add_name(search, view, (struct sr_bytes){name, size}, err);
-    sr_secret_wipe(name, size);
-    return status;
+    return add_name(search, view, (struct sr_bytes){search->name.data, search->name.size}, err);
 }
 
 static int search_rows(struct sr_lease_search *search, struct sr_view *view, size_t max,
@@ -187,10 +186,11 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
     }
     size_t seen = 0;
     for (; code == 0 && status == SR_OK && is_of(&row, start); seen++) {
-        if (seen == max) {
+        if (seen >= max) {
             status = SR_AGAIN;
             break;
         }
+        seen += value.mv_size / SR_LINK_BYTES;
         status = take_row(search, view, &row, &value, err);
         if (status == SR_OK) {
             code = mdb_cursor_get(cursor, &row, &value, MDB_NEXT);
@@ -221,6 +221,7 @@ int sr_lease_search_go_on(struct sr_lease_search *search, struct sr_view *view, 
 
 void sr_lease_search_close(struct sr_lease_search *search)
 {
+    sr_buf_wipe(&search->name);
     sr_buf_wipe(&search->names.packed);
 }
 

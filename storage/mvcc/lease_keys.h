@@ -24,6 +24,7 @@ struct sr_lease_search {
     bool began;
     uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX]; /* of the rows, encrypted */
     size_t last_size;
+    struct sr_buf name;          /* of that row, decrypted */
     struct sr_lease_names names; /* those found */
 };
 /* Go on, and look at about @max more names. SR_AGAIN: call again, with another view. SR_OK: all are

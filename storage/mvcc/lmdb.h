@@ -6,7 +6,7 @@
  *   meta     name                      "format": in the clear; "check" and the others: sealed
  *   epoch    number u32                salt 32, DEK id u32
  *   idx      encrypted name,           sealed header; ordered by name, newest first
- *            ~revision u64
+ *            ~revision u64             also the links of long keys (links.h)
  *   log      revision u64, sub u32,    encrypted name, sealed header and value, cut into pieces of
  *            piece u16                 SR_RECORD_CHUNK_BYTES; new events are only appended
  *   request  see request_ids.h

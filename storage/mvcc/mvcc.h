@@ -38,6 +38,12 @@ static inline void sr_work_spend(struct sr_work *work, size_t spent)
     work->left -= spent < work->left ? spent : work->left;
 }
 
+/* A long key counts as one more for each 512 bytes, about once for each of its links. */
+static inline void sr_work_spend_key(struct sr_work *work, struct sr_bytes key)
+{
+    sr_work_spend(work, key.size / 512);
+}
+
 static inline void sr_work_spend_value(struct sr_work *work, const struct sr_version *version)
 {
     sr_work_spend(work, version->value_size / 1024);
@@ -57,7 +63,7 @@ int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_ver
 struct sr_scan;
 /* Start at the first key of @interval. If @after is not NULL, start at the first key greater than
  * *after instead: that resumes an interrupted scan. The bytes of @interval must stay valid until
- * sr_scan_close. */
+ * sr_scan_close; those of @after only during this call. */
 int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64_t revision,
                  const struct sr_bytes *after, struct sr_scan **ret, struct sr_err *err);
 /* The next live key. Its bytes are valid until the next call. SR_NOT_FOUND (without @err) at the

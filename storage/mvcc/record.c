@@ -11,6 +11,8 @@
 #define AAD_BYTES     (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
 #define PADDING_START 0x80 /* then zeros, as in ISO/IEC 7816-4 */
 
+_Static_assert(SR_KEY_BYTES_MAX / 400 <= UINT8_MAX, "a byte holds the number of a key's links");
+
 int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, int64_t *ret_revision,
                      struct sr_err *err)
 {
@@ -110,7 +112,8 @@ int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
     uint8_t bytes[SR_ENCRYPTED_NAME_BYTES_MAX];
-    struct sr_bytes name = {bytes, sr_key_encode(lmdb->codec, key.data, key.size, bytes)};
+    struct sr_buf links = {0};
+    struct sr_bytes name = {bytes, sr_key_encode_links(lmdb->codec, key, &links, bytes)};
     uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD;
 
     sr_buf_append(value, header, sr_header_pack_record(header, lmdb->is_short, version));
@@ -124,26 +127,81 @@ int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
         sr_buf_append_u16(out, (uint16_t)name.size);
     }
     sr_buf_append(out, name.data, name.size);
+    if (links.size > 0) {
+        out->data[0] |= SR_LINKS_BIT;
+        sr_buf_append_u8(out, (uint8_t)(links.size / SR_LINK_BYTES));
+        sr_buf_append(out, links.data, links.size);
+        sr_buf_close(&links);
+    }
     return sr_sealed_value_make(lmdb, txn, domain, aad_of(aad, 'l', name, version),
                                 (struct sr_bytes){value->data, value->size}, out, err);
+}
+
+/* Read what precedes the links of a record, all of which is in its first piece. Returns the size of
+ * the links. */
+static size_t read_head(struct sr_reader *reader, struct sr_bytes *ret_encrypted_name)
+{
+    uint8_t first = sr_read_u8(reader);
+    size_t size = first & ~(SR_SHORT_BIT | SR_LINKS_BIT);
+
+    size =
+        (first & SR_SHORT_BIT) != 0 ? size * SR_NAME_BLOCK_BYTES : size << 8 | sr_read_u8(reader);
+    *ret_encrypted_name = sr_read_bytes(reader, size);
+    size_t links = (first & SR_LINKS_BIT) != 0 ? sr_read_u8(reader) : 0;
+    if (size > SR_ENCRYPTED_NAME_BYTES_MAX || (links == 0 && (first & SR_LINKS_BIT) != 0)) {
+        reader->failed = true;
+    }
+    return links * SR_LINK_BYTES;
+}
+
+static int impossible_record(int64_t revision, struct sr_err *err)
+{
+    return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
+}
+
+bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name)
+{
+    struct sr_reader reader = sr_reader_of(first->mv_data, first->mv_size);
+
+    (void)read_head(&reader, ret_encrypted_name);
+    return !reader.failed;
+}
+
+int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct sr_buf *links,
+                    struct sr_err *err)
+{
+    size_t size = 0;
+
+    sr_buf_clear(links);
+    for (size_t piece = 0; piece == 0 || links->size < size; piece++) {
+        MDB_val data;
+        struct sr_bytes name;
+        int status = sr_record_find_piece(cursor, version, piece, &data, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        struct sr_reader reader = sr_reader_of(data.mv_data, data.mv_size);
+        size = piece == 0 ? read_head(&reader, &name) : size;
+        if (reader.failed || data.mv_size == 0) {
+            return impossible_record(version->mod_revision, err);
+        }
+        sr_buf_append(links, reader.data + reader.offset, sr_reader_left(&reader));
+    }
+    links->size = size;
+    return SR_OK;
 }
 
 int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
                     struct sr_err *err)
 {
-    struct sr_reader reader = {.data = stored->mv_data, .size = stored->mv_size};
-    size_t name_size = is_short(stored)
-                           ? (size_t)(sr_read_u8(&reader) ^ SR_SHORT_BIT) * SR_NAME_BLOCK_BYTES
-                           : sr_read_u16(&reader);
+    struct sr_reader reader = sr_reader_of(stored->mv_data, stored->mv_size);
 
     ret->is_short = is_short(stored);
-    ret->encrypted_name = sr_read_bytes(&reader, name_size);
+    ret->links = sr_read_bytes(&reader, read_head(&reader, &ret->encrypted_name));
     ret->sealed = sr_read_bytes(&reader, reader.size - reader.offset);
-    if (name_size > (size_t)SR_ENCRYPTED_NAME_BYTES_MAX ||
-        ret->sealed.size < SR_SEALED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
-    }
-    return SR_OK;
+    return reader.failed || ret->sealed.size < SR_SEALED_OVERHEAD_BYTES
+               ? impossible_record(revision, err)
+               : SR_OK;
 }
 
 int sr_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
@@ -176,8 +234,12 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
 {
     uint8_t header[SR_ANY_HEADER_BYTES];
     bool shortened = is_short(first);
+    struct sr_reader reader = sr_reader_of(first->mv_data, first->mv_size);
+    struct sr_bytes name;
+    size_t links = read_head(&reader, &name);
 
-    return (shortened ? 1 : 2) + encrypted_name_size + SR_SEALED_OVERHEAD_BYTES +
+    return (shortened ? 1 : 2) + encrypted_name_size + (links > 0) + links +
+           SR_SEALED_OVERHEAD_BYTES +
            sr_padded_size(version->value_size + sr_header_pack_record(header, shortened, version) +
                           1);
 }

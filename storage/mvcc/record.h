@@ -7,6 +7,9 @@
  * Both come in two forms, which may stand side by side. The short one has SR_SHORT_BIT in its first
  * byte, and is written from feature level 6 on. Its record has the size of the name in that byte,
  * in blocks; a long one has it as a u16, in bytes. Integers are big-endian.
+ *
+ * The record of a long key has SR_LINKS_BIT in its first byte, too. Between the encrypted name and
+ * the encrypted value, it has the number of the key's links (u8) and these (name_cipher.h).
  */
 #ifndef SR_STORAGE_MVCC_RECORD_H
 #define SR_STORAGE_MVCC_RECORD_H
@@ -20,6 +23,7 @@
 #define SR_IDX_KEY_BYTES    (SR_ENCRYPTED_NAME_BYTES_MAX + SR_IDX_SUFFIX_BYTES)
 #define SR_LOG_EVENT_BYTES  12 /* of the key, without the piece */
 #define SR_LOG_KEY_BYTES    14
+#define SR_LINKS_BIT        0x40u
 
 /* A key of the idx table: the encrypted name and the inverted revision, so that the newest comes
  * first. */
@@ -84,6 +88,7 @@ int sr_idx_entry_open(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
 /* The parts of a record. Nothing is proved of them. */
 struct sr_record {
     struct sr_bytes encrypted_name;
+    struct sr_bytes links;
     struct sr_bytes sealed;
     bool is_short;
 };
@@ -93,8 +98,13 @@ struct sr_record {
 int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                    const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
                    struct sr_err *err);
-/* Find the parts in @stored. For the name, the first piece is enough. SR_CORRUPT, with @revision in
- * its text. */
+/* Find the encrypted name in @first, the first piece of a record. False: it has none. */
+bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name);
+/* Set @links to those in the record of @version, through @cursor on the log table. They are not
+ * authenticated. SR_CORRUPT. */
+int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct sr_buf *links,
+                    struct sr_err *err);
+/* Find the parts in @stored, a complete record. SR_CORRUPT, with @revision in its text. */
 int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *ret,
                     struct sr_err *err);
 /* Decrypt @record, which was found at the revision and sub of @version. Complete @version, and

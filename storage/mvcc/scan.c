@@ -24,7 +24,7 @@ struct sr_scan {
     struct sr_lmdb_scan lmdb;
     struct sr_bytes key; /* the key returned last, which the next call passes; in key_bytes */
     bool started;
-    uint8_t key_bytes[SR_KEY_BYTES_MAX];
+    struct sr_buf key_bytes;
 };
 
 static bool is_single(const struct sr_interval *interval)
@@ -96,7 +96,8 @@ static int pass(struct sr_scan *scan)
             table->entry = sr_memtable_next(&table->cursor, scan->revision);
         }
     }
-    if (lmdb->valid && sr_bytes_equal((struct sr_bytes){lmdb->name, lmdb->name_size}, scan->key)) {
+    if (lmdb->valid &&
+        sr_bytes_equal((struct sr_bytes){lmdb->name.data, lmdb->name.size}, scan->key)) {
         return sr_lmdb_scan_next(lmdb);
     }
     return SR_OK;
@@ -109,7 +110,7 @@ static bool smallest(const struct sr_scan *scan, struct sr_bytes *ret_key,
     bool found = false;
 
     if (scan->lmdb.valid) {
-        *ret_key = (struct sr_bytes){scan->lmdb.name, scan->lmdb.name_size};
+        *ret_key = (struct sr_bytes){scan->lmdb.name.data, scan->lmdb.name.size};
         *ret_version = scan->lmdb.version;
         found = true;
     }
@@ -150,13 +151,18 @@ int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *r
             return SR_NOT_FOUND;
         }
         /* Copy the key: its source may move on while the caller still uses it. */
-        if (key.size > 0) {
-            memcpy(scan->key_bytes, key.data, key.size);
+        if (key.size >= scan->key_bytes.capacity) {
+            sr_buf_wipe(&scan->key_bytes); /* growing would leave a copy of the last key behind */
         }
-        scan->key = (struct sr_bytes){scan->key_bytes, key.size};
+        sr_buf_clear(&scan->key_bytes);
+        sr_buf_append(&scan->key_bytes, key.data, key.size);
+        scan->key = (struct sr_bytes){scan->key_bytes.data, key.size};
         scan->started = true;
         size_t before = work->left;
-        sr_work_spend(work, !version.tombstone || version.mod_revision > work->compacted);
+        if (!version.tombstone || version.mod_revision > work->compacted) {
+            sr_work_spend(work, 1);
+            sr_work_spend_key(work, key);
+        }
         work->on_deleted += version.tombstone ? before - work->left : 0;
         if (!version.tombstone && sr_view_hides(scan->view, key) == NULL) {
             break;
@@ -178,6 +184,7 @@ void sr_scan_close(struct sr_scan *scan)
         return;
     }
     sr_lmdb_scan_close(&scan->lmdb);
+    sr_buf_wipe(&scan->key_bytes);
     sr_secret_wipe(scan, sizeof(*scan));
     sr_free(scan);
 }

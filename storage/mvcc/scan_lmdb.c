@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Moves a cursor through the index. It steps over a few older versions of a name one by one, and
- * searches the tree again when there are more.
+ * searches the tree again when there are more. At a link it goes to the link's group, and at the
+ * end of that back to the row after the link.
  */
 #include "storage/mvcc/scan_lmdb.h"
 
 #include "storage/mvcc/index_lookup.h"
+#include "storage/mvcc/links.h"
 
 /* Entries stepped over one by one before the tree is searched again. */
 #define STEPS_MAX 4
@@ -20,95 +22,118 @@ static int seek(struct sr_lmdb_scan *scan, MDB_val *key, MDB_val *sealed, int *r
     return sr_index_lookup_seek(scan->view, scan->cursor, key, sealed, &version, ret_status);
 }
 
-/* Skip the entry at the cursor, whose revision is too new. Check first that the entry is
- * authentic. */
-static int pass_over(struct sr_lmdb_scan *scan, struct sr_bytes encrypted_name, int64_t revision,
-                     const MDB_val *sealed)
+/* Authenticate the entry (@key, @sealed) at the cursor, and make it the current place and version.
+ */
+static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_val *sealed)
 {
     struct sr_view *view = scan->view;
-    struct sr_version version;
 
-    memcpy(scan->place.bytes, encrypted_name.data, encrypted_name.size);
-    scan->place.encrypted_name_size = encrypted_name.size;
-    return sr_header_open(&view->decryptor, view->txn, encrypted_name, revision, sealed, &version,
-                          &view->err);
-}
-
-static int set_name(struct sr_lmdb_scan *scan, struct sr_bytes encrypted_name)
-{
-    int status = sr_key_decode(scan->view->store->lmdb.codec, encrypted_name.data,
-                               encrypted_name.size, scan->name, &scan->name_size, &scan->view->err);
-
-    if (status != SR_OK) {
-        return status;
+    if (!sr_index_page_is_whole(view, key)) {
+        return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
-    memcpy(scan->place.bytes, encrypted_name.data, encrypted_name.size);
-    scan->place.encrypted_name_size = encrypted_name.size;
-    return SR_OK;
+    int status =
+        sr_idx_entry_open(&view->decryptor, view->txn, *key, *sealed, &scan->version, &view->err);
+    if (status == SR_OK) {
+        scan->place.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
+        memcpy(scan->place.bytes, key->mv_data, scan->place.encrypted_name_size);
+    }
+    return status;
 }
 
-/* Return the name that was just skipped, as if it had been deleted. */
-static int show_hidden(struct sr_lmdb_scan *scan, int64_t revision)
+/* Decrypt the name at the current place, which the scan then returns. */
+static int show(struct sr_lmdb_scan *scan)
 {
-    struct sr_bytes encrypted_name = {scan->place.bytes, scan->place.encrypted_name_size};
-    int status = sr_key_decode(scan->view->store->lmdb.codec, encrypted_name.data,
-                               encrypted_name.size, scan->name, &scan->name_size, &scan->view->err);
+    int status = sr_key_decode(
+        scan->view->store->lmdb.codec, (struct sr_bytes){scan->links.data, scan->links.size},
+        (struct sr_bytes){scan->place.bytes, scan->place.encrypted_name_size}, &scan->name,
+        &scan->view->err);
 
-    scan->version = (struct sr_version){.mod_revision = revision, .tombstone = true};
-    scan->hidden = status == SR_OK;
     scan->valid = status == SR_OK;
     return status;
 }
+
+/* ---- Groups ---- */
+
+static void update_group(struct sr_lmdb_scan *scan)
+{
+    if (scan->links.size > 0) {
+        sr_key_group(scan->view->store->lmdb.codec,
+                     scan->links.data + scan->links.size - SR_LINK_BYTES, scan->group);
+    }
+}
+
+static bool is_in_group(const struct sr_lmdb_scan *scan)
+{
+    if (scan->links.size == 0) {
+        return !sr_key_is_grouped(scan->view->store->lmdb.codec, scan->place.bytes);
+    }
+    return scan->place.encrypted_name_size > SR_GROUP_BYTES &&
+           memcmp(scan->place.bytes, scan->group, SR_GROUP_BYTES) == 0;
+}
+
+/* The current place is a link. Move it to the beginning of its group. */
+static void enter_group(struct sr_lmdb_scan *scan)
+{
+    sr_buf_append(&scan->links, scan->place.bytes, SR_LINK_BYTES);
+    update_group(scan);
+    memcpy(scan->place.bytes, scan->group, SR_GROUP_BYTES);
+    scan->place.encrypted_name_size = SR_GROUP_BYTES;
+    sr_idx_key_set_first(&scan->place);
+}
+
+/* Move the current place behind the link of its group. */
+static void leave_group(struct sr_lmdb_scan *scan)
+{
+    scan->links.size -= SR_LINK_BYTES;
+    memcpy(scan->place.bytes, scan->links.data + scan->links.size, SR_LINK_BYTES);
+    scan->place.encrypted_name_size = SR_LINK_BYTES;
+    sr_idx_key_set_last(&scan->place);
+    update_group(scan);
+}
+
+/* ---- The scan ---- */
 
 /* Find the first name with a visible version, starting with the entry (@key, @sealed) at the
  * cursor. @code and @status are the results of moving the cursor there. */
 static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *sealed)
 {
-    struct sr_view *view = scan->view;
-    struct sr_bytes encrypted_name;
-    int64_t revision;
-    unsigned hidden = 0;
+    size_t hidden = 0;
 
     scan->valid = false;
     for (;;) {
+        if (status == SR_OK && code != MDB_NOTFOUND) {
+            status = code == 0 ? take_entry(scan, key, sealed)
+                               : sr_lmdb_failed(code, "scan index", &scan->view->err);
+        }
         if (status != SR_OK) {
             return status;
         }
-        if (code == MDB_NOTFOUND) {
-            return SR_OK;
+        bool is_too_new = false;
+        if (code == MDB_NOTFOUND || !is_in_group(scan)) {
+            if (scan->links.size == 0) {
+                return SR_OK;
+            }
+            leave_group(scan);
+        } else if (scan->version.mod_revision == SR_LINK_REVISION) {
+            enter_group(scan);
+        } else if (scan->version.mod_revision <= scan->revision) {
+            return show(scan);
+        } else {
+            is_too_new = true;
+            sr_idx_key_set_revision(&scan->place, scan->revision);
         }
-        if (code != 0) {
-            return sr_lmdb_failed(code, "scan index", &view->err);
-        }
-        if (!sr_index_page_is_whole(view, key)) {
-            return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
-        }
-        code = sr_idx_key_parse(key, &encrypted_name, &revision, &view->err);
-        if (code != SR_OK) {
-            return code;
-        }
-        if (revision <= scan->revision) {
-            break;
-        }
-        status = pass_over(scan, encrypted_name, revision, sealed);
-        if (status != SR_OK) {
-            return status;
-        }
-        sr_idx_key_set_revision(&scan->place, scan->revision);
         *key = sr_idx_key_val(&scan->place);
         code = seek(scan, key, sealed, &status);
-        if (code == 0 && status == SR_OK && !sr_idx_key_same(&scan->place, key) &&
-            ++hidden == HIDDEN_MAX) {
-            return show_hidden(scan, revision);
+        if (is_too_new && code == 0 && status == SR_OK && !sr_idx_key_same(&scan->place, key)) {
+            hidden += 1 + scan->links.size / SR_LINK_BYTES;
+        }
+        if (hidden >= HIDDEN_MAX) { /* return the name as if it had been deleted */
+            scan->version =
+                (struct sr_version){.mod_revision = scan->version.mod_revision, .tombstone = true};
+            scan->hidden = true;
+            return show(scan);
         }
     }
-    code = set_name(scan, encrypted_name);
-    if (code == SR_OK) {
-        code = sr_header_open(&view->decryptor, view->txn, encrypted_name, revision, sealed,
-                              &scan->version, &view->err);
-    }
-    scan->valid = code == SR_OK;
-    return code;
 }
 
 int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr_bytes begin,
@@ -137,7 +162,8 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
         above = true;
     }
     scan->place.encrypted_name_size =
-        sr_key_encode(view->store->lmdb.codec, begin.data, begin.size, scan->place.bytes);
+        sr_key_encode_links(view->store->lmdb.codec, begin, &scan->links, scan->place.bytes);
+    update_group(scan);
     if (above) {
         sr_idx_key_set_last(&scan->place);
     } else {
@@ -175,4 +201,6 @@ void sr_lmdb_scan_close(struct sr_lmdb_scan *scan)
         mdb_cursor_close(scan->cursor);
     }
     scan->cursor = NULL;
+    sr_buf_close(&scan->links);
+    sr_buf_wipe(&scan->name);
 }

@@ -14,15 +14,17 @@ struct sr_lmdb_scan {
     struct sr_view *view;
     MDB_cursor *cursor;
     int64_t revision;
-    struct sr_idx_key place; /* of the current version */
-    uint8_t name[SR_KEY_BYTES_MAX];
-    size_t name_size;
+    struct sr_idx_key place;       /* of the current version */
+    struct sr_buf links;           /* that lead to it */
+    uint8_t group[SR_GROUP_BYTES]; /* of the last of these, if there is one */
+    struct sr_buf name;
     struct sr_version version;
     bool hidden; /* the current name has no version at or below the revision */
     bool valid;  /* name and version are set; otherwise the scan is at its end */
 };
 
-/* Start at the first name at or after @begin; with @above, after it. Errors are in view->err. */
+/* Start @scan, which is zeroed, at the first name at or after @begin; with @above, after it. Errors
+ * are in view->err. */
 int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr_bytes begin,
                       bool above, int64_t revision);
 /* Move to the next name that has a version at or below the revision. */

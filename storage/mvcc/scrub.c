@@ -12,6 +12,7 @@
 #include "storage/keys/siphash.h"
 #include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/event.h"
+#include "storage/mvcc/links.h"
 #include "storage/mvcc/pages_live.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -26,7 +27,8 @@ struct slice {
     uint64_t until_bytes;
     uint64_t until_ns;
     uint64_t entries;
-    bool has_audit; /* the transaction sees its table */
+    int64_t indexed; /* the transaction sees all versions up to here in the index */
+    bool has_audit;  /* the transaction sees its table */
     struct sr_audit_span audit;
     struct sr_table_digests digests;
     uint64_t audit_checked; /* the last entry in the checked pages */
@@ -135,6 +137,9 @@ static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *er
             slice->after.balance -= weight_of(slice, &event.version, slice->after.indexed) +
                                     weight_of(slice, &event.version, slice->after.revision);
             *ret_last = revision;
+            if (revision <= slice->indexed) {
+                status = sr_links_verify(slice->lmdb, slice->pages.txn, reader.parts.links, err);
+            }
         } else if (status == SR_OK || status == SR_NOT_FOUND) {
             status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is not where it belongs",
                                 (long long)revision);
@@ -213,6 +218,7 @@ static int follow_state(struct slice *slice, struct sr_err *err)
         return status;
     }
     slice->audit = state.audit;
+    slice->indexed = indexed;
     uint64_t now = hash_of(&compaction);
     if (scrub->table == 0 && scrub->key_size == 0) {
         *scrub = (struct sr_scrub){.revision = state.revision,

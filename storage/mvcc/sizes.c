@@ -37,7 +37,8 @@ void sr_store_refresh_sizes(struct sr_store *store)
         sr_gauge_set(&store->metrics.unindexed_entries,
                      (int64_t)sr_index_buffer_count(&store->index_buffer));
         sr_gauge_set(&store->metrics.keys,
-                     (int64_t)(stat.ms_entries + sr_index_buffer_count(&store->index_buffer)));
+                     (int64_t)(stat.ms_entries - lmdb->digests.sums[SR_DIGEST_LINK_COUNT] +
+                               sr_index_buffer_count(&store->index_buffer)));
     }
     if (atomic_load(&lmdb->has_audit) && mdb_stat(txn, lmdb->audit, &stat) == 0) {
         in_use += table_bytes(&stat);

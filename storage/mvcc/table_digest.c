@@ -22,6 +22,11 @@ uint64_t sr_table_digest_version(const struct sr_table_digests *digests, int64_t
     return hash_bytes(digests, key, sizeof(key));
 }
 
+uint64_t sr_table_digest_link(const struct sr_table_digests *digests, MDB_val key)
+{
+    return hash_bytes(digests, key.mv_data, key.mv_size);
+}
+
 static uint64_t hash_meta_row(const struct sr_table_digests *digests, MDB_val key, MDB_val value)
 {
     if (sr_bytes_equal((struct sr_bytes){key.mv_data, key.mv_size}, sr_bytes_of("state"))) {

@@ -12,9 +12,10 @@
  *   meta                      its name and its authentication tag; `state` itself is left out
  *   log                       the revision and subrevision of its first piece
  *   lease, attached, request  its key, which determines the value
+ *   idx                       only for links (links.h): its key. They are also counted
  *
- * The index is compared with the log (index_check.h, scrub.h). The audit log is a hash chain whose
- * ends are in `meta`.
+ * The rest of the index is compared with the log (index_check.h, scrub.h). The audit log is a hash
+ * chain whose ends are in `meta`.
  */
 #ifndef SR_STORAGE_MVCC_TABLE_DIGEST_H
 #define SR_STORAGE_MVCC_TABLE_DIGEST_H
@@ -31,6 +32,8 @@ enum sr_digest_table {
     SR_DIGEST_LEASE,
     SR_DIGEST_ATTACHED,
     SR_DIGEST_REQUEST,
+    SR_DIGEST_LINKS,
+    SR_DIGEST_LINK_COUNT, /* each link adds 1 */
     SR_DIGEST_TABLES
 };
 
@@ -42,6 +45,9 @@ struct sr_table_digests {
 /* The hash that the version at (@revision, @sub) contributes to the digest of the log. */
 uint64_t sr_table_digest_version(const struct sr_table_digests *digests, int64_t revision,
                                  uint32_t sub);
+
+/* The hash that the row @key of the index contributes to the digest of the links. */
+uint64_t sr_table_digest_link(const struct sr_table_digests *digests, MDB_val key);
 
 /* Write a row to @dbi, which is @table, and update @digests. Returns LMDB's code. If the
  * transaction is aborted, the caller must restore @digests. */

@@ -6,7 +6,6 @@
  *   header ──► mark ──► versions up to it ──┐──► requests ──► trailer ──► end
  *                ▲──────── more marks ◄─────┘
  */
-#include "base/secret.h"
 #include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/event.h"
 #include "storage/mvcc/store_internal.h"
@@ -33,29 +32,21 @@ static int add_event(struct sr_changes_reader *reader, const struct sr_event *ev
                      const struct sr_buf *plain, struct sr_snapshot_position *after,
                      struct sr_err *err)
 {
-    uint8_t name[SR_KEY_BYTES_MAX];
     struct sr_snapshot_version version = {.version = event->version,
+                                          .key = event->key,
                                           .value = {plain->data, event->version.value_size}};
-    size_t size = 0;
     int status = SR_OK;
 
     if (!follows(after, &event->version)) {
         return sr_err_set(err, SR_REFUSED, "after revision %lld, place %u, something is missing",
                           (long long)after->revision, (unsigned)after->sub);
     }
-    status = sr_key_decode(reader->store->lmdb.codec, event->encrypted_name,
-                           event->encrypted_name_size, name, &size, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    version.key = (struct sr_bytes){name, size};
     if (reader->chunk.size > 1 &&
         reader->chunk.size + sr_snapshot_version_bytes(&version) > SR_SNAPSHOT_CHUNK_FILL) {
         status = SR_NOT_FOUND;
     } else {
         sr_snapshot_version_pack(&version, &reader->chunk);
     }
-    sr_secret_wipe(name, size);
     if (status == SR_OK) {
         after->revision = event->version.mod_revision;
         after->sub = event->version.sub + 1;

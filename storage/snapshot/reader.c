@@ -10,7 +10,6 @@
  * compaction is unfinished, the reader looks up each version at or below the compact revision to
  * see whether a newer one has replaced it.
  */
-#include "base/secret.h"
 #include "storage/mvcc/audit_table.h"
 #include "storage/mvcc/event.h"
 #include "storage/snapshot/format.h"
@@ -99,19 +98,11 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
                      const struct sr_event *event, const struct sr_buf *plain,
                      struct sr_snapshot_position *after, struct sr_err *err)
 {
-    uint8_t name[SR_KEY_BYTES_MAX];
     struct sr_snapshot_version version = {.version = event->version,
+                                          .key = event->key,
                                           .value = {plain->data, event->version.value_size}};
-    size_t size = 0;
     bool superseded = false;
-    int status = sr_key_decode(reader->store->lmdb.codec, event->encrypted_name,
-                               event->encrypted_name_size, name, &size, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
-    version.key = (struct sr_bytes){name, size};
-    status = is_superseded(reader, view, version.key, &event->version, &superseded, err);
+    int status = is_superseded(reader, view, version.key, &event->version, &superseded, err);
     if (status == SR_OK && !superseded) {
         if (ends_before(reader, &version, reader->last)) {
             status = SR_NOT_FOUND;
@@ -121,7 +112,6 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
             after->versions++;
         }
     }
-    sr_secret_wipe(name, size);
     if (status == SR_OK) {
         after->revision = event->version.mod_revision;
         after->sub = event->version.sub + 1;

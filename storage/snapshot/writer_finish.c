@@ -58,6 +58,7 @@ int sr_snapshot_writer_check_count(const struct sr_snapshot_writer *writer, uint
     if (status != 0) {
         return sr_lmdb_failed(status, "count", err);
     }
+    stat.ms_entries -= lmdb->digests.sums[SR_DIGEST_LINK_COUNT];
     if (stat.ms_entries != versions) {
         return sr_err_set(err, SR_CORRUPT, "the index has %zu entries of %llu", stat.ms_entries,
                           (unsigned long long)versions);

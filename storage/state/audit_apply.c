@@ -16,7 +16,9 @@
 /* A command that was rejected before it ran must not take much room. */
 #define REJECTED_KEYS_BYTES_MAX 1024
 
-#define EVENT_BLOCK             10 /* in the state hash */
+_Static_assert(SR_AUDIT_KEYS_BYTES_MAX > 2 * SR_KEY_BYTES_MAX + 16, "an entry holds any range");
+
+#define EVENT_BLOCK 10 /* in the state hash */
 
 static struct sr_bytes content_of(const struct sr_buf *buf)
 {
@@ -158,9 +160,8 @@ static void take_command(struct sr_audit_description *description,
                          struct sr_bytes *fields)
 {
     describe_command(description, command, error);
-    if (is_rejected_early(error) && description->keys.size > REJECTED_KEYS_BYTES_MAX) {
-        struct sr_reader keys = sr_reader_of(description->keys.data, description->keys.size);
-        description->keys.size = sr_audit_keys_take(&keys, REJECTED_KEYS_BYTES_MAX).size;
+    if (is_rejected_early(error) &&
+        sr_audit_keys_shorten(&description->keys, REJECTED_KEYS_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");
     }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&

@@ -152,7 +152,7 @@ static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__Aud
         more->retention_ms > policy->retention_ms ? more->retention_ms : policy->retention_ms;
     for (size_t i = 0; i < more->n_reads; i++) {
         if (policy->n_reads == SR_AUDIT_POLICY_READS_MAX ||
-            strlen(more->reads[i]) > SR_KEY_BYTES_MAX) {
+            strlen(more->reads[i]) > SR_AUDIT_PREFIX_BYTES_MAX) {
             return false;
         }
         if (!has_prefix(policy, more->reads[i])) {

@@ -16,7 +16,8 @@
 struct sr_watch_metrics {
     struct sr_gauge streams;
     struct sr_gauge watchers;
-    struct sr_gauge behind; /* of these, those that are not in sync */
+    struct sr_gauge key_bytes; /* of their keys and range ends */
+    struct sr_gauge behind;    /* of these, those that are not in sync */
     struct sr_counter events;
     struct sr_counter messages; /* with events */
     struct sr_counter given_up; /* watchers that the node cancelled, mostly after a compaction */

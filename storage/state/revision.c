@@ -154,18 +154,13 @@ static void slice_add(struct slice *slice, struct sr_bytes key, const struct sr_
 static int slice_collect(struct slice *slice, struct sr_change *change,
                          const struct sr_interval *interval, struct sr_err *err)
 {
-    uint8_t last_key[SR_KEY_BYTES_MAX];
-    struct sr_bytes after = {last_key, 0};
-    if (slice->count > 0) {
-        struct sr_bytes last = slice_key(slice, slice->count - 1);
-        __builtin_memcpy(last_key, last.data, last.size);
-        after.size = last.size;
-    }
-    slice->count = 0;
-    sr_buf_clear(&slice->keys);
+    bool resumes = slice->count > 0;
+    struct sr_bytes after = resumes ? slice_key(slice, slice->count - 1) : (struct sr_bytes){0};
     struct sr_scan *scan = NULL;
     int status =
-        sr_scan_open(change->view, interval, INT64_MAX, after.size > 0 ? &after : NULL, &scan, err);
+        sr_scan_open(change->view, interval, INT64_MAX, resumes ? &after : NULL, &scan, err);
+    slice->count = 0;
+    sr_buf_clear(&slice->keys);
     while (status == SR_OK && slice->count < DELETE_SLICE_KEYS) {
         struct sr_bytes key;
         struct sr_version version;

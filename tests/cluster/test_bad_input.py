@@ -46,12 +46,12 @@ def raw(channel, path, message):
 # ---- Requests ----
 
 def test_oversize_key(kv):
-    longest = b"k" * 465
+    longest = b"k" * 32768
     kv.Put(rpc_pb2.PutRequest(key=longest, value=b"v"))
     assert kv.Range(rpc_pb2.RangeRequest(key=longest)).count == 1
-    expect(grpc.StatusCode.INVALID_ARGUMENT, "key is longer than 465 bytes", kv.Put,
-           rpc_pb2.PutRequest(key=b"k" * 466, value=b"v"))
-    assert kv.Range(rpc_pb2.RangeRequest(key=b"k" * 466)).count == 0
+    expect(grpc.StatusCode.INVALID_ARGUMENT, "key is longer than 32768 bytes", kv.Put,
+           rpc_pb2.PutRequest(key=b"k" * 32769, value=b"v"))
+    assert kv.Range(rpc_pb2.RangeRequest(key=b"k" * 32769)).count == 0
 
 
 def test_oversize_value(kv):

@@ -222,7 +222,7 @@ def test_a_slow_pipe_is_not_waited_for(sr):
 
 @pytest.mark.parametrize("line, says", [
     ('{"key": "secret", "val', "not JSON"), ('{"key": "secret"}', '"value"'), ("[]", '"key"'),
-    ('{"key": "", "value": ""}', "1 to 465"), ('{"key": "secret", "value_base64": "*"}', "not base64"),
+    ('{"key": "", "value": ""}', "1 to 32768"), ('{"key": "secret", "value_base64": "*"}', "not base64"),
     ('{"key": "secret", "value": ""} {}', "follows"),
 ])
 def test_a_bad_file_changes_nothing(sr, tmp_path, line, says):

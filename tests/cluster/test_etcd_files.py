@@ -15,6 +15,7 @@ from etcd import Etcd, etcdctl
 from investigator import Investigator
 
 KEYS = [b"%c/%d" % (letter, number) for letter in b"ab" for number in range(20)]
+KEYS += [b"a/".ljust(size, b"x") for size in (466, 1000, 32768)]
 
 
 def write_history(channel, seed, steps=400):
@@ -270,9 +271,9 @@ def test_what_cannot_move_in_is_refused(one_node, tmp_path):
         return result.stderr
 
     with Etcd(tmp_path / "etcd") as etcd:
-        rpc_pb2_grpc.KVStub(etcd.channel).Put(rpc_pb2.PutRequest(key=b"k" * 466, value=b"v"))
+        rpc_pb2_grpc.KVStub(etcd.channel).Put(rpc_pb2.PutRequest(key=b"k" * 32769, value=b"v"))
         etcd.etcdctl("snapshot", "save", tmp_path / "snapshot")
-    assert "revision 2 has a key of 466 bytes; the longest here has 465" in refuse(
+    assert "revision 2 has a key of 32769 bytes; the longest here has 32768" in refuse(
         tmp_path / "snapshot")
     assert "it has no SHA-256 at its end" in refuse(tmp_path / "etcd/member/snap/db")
     assert "No such file" in refuse(tmp_path / "none")

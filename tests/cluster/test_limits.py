@@ -55,7 +55,7 @@ def caller(shared):
 
 
 def key_bytes(caller):
-    assert caller.largest(lambda n: put(b"limits/" + b"k" * (n - 7), b"v"), 400, 600) == 465
+    assert caller.largest(lambda n: put(b"limits/" + b"k" * (n - 7), b"v"), 400, 40000) == 32768
 
 
 def request_bytes(caller):

@@ -8,7 +8,6 @@
  */
 #include "tests/unit/node/api/harness.h"
 
-#include <malloc.h>
 #include <stdio.h>
 
 #include "proto/watch.pb-c.h"
@@ -641,18 +640,19 @@ static void large_messages_come_in_fragments(void **state)
 
 static void watchers_are_bounded_in_number_and_size(void **state)
 {
-    static char begin[1 << 19];
+    static char begin[SR_KEY_BYTES_MAX + 2];
     struct world *world = *state;
     memset(begin, 'a', sizeof(begin) - 1);
-    struct test_call *test = watch(world, range("z", ""));
-    size_t before = mallinfo2().uordblks + mallinfo2().hblkhd;
-    for (int i = 0; i < 20; i++) {
-        begin[1000] = (char)('a' + i);
-        assert_true(watch_more(world, test, range(begin, "b")));
-    }
-    assert_true(mallinfo2().uordblks + mallinfo2().hblkhd < before + 5 * sizeof(begin));
+    int64_t others = SR_WATCHED_KEYS_BYTES_MAX - SR_KEY_BYTES_MAX - 2;
+    sr_gauge_set(&world->watch_metrics.key_bytes, others);
+    struct test_call *test = watch(world, range(begin, "b"));
+    assert_true(watch_more(world, test, range("b", "")));
+    expect(test, "0 created 1");
+    expect(test, "-1 created canceled 1 strongroom: too many watchers");
     call_cancel(world, test);
+    assert_int_equal(sr_gauge_read(&world->watch_metrics.key_bytes), others);
 
+    sr_gauge_set(&world->watch_metrics.key_bytes, 0);
     sr_gauge_set(&world->watch_metrics.watchers, SR_WATCHERS_MAX - 1);
     test = watch(world, range(begin, "b"));
     assert_true(watch_more(world, test, range("b", "")));

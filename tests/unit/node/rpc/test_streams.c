@@ -179,6 +179,25 @@ static void a_client_may_send_for_ever(void **state)
     test_client_close(&client);
 }
 
+static void a_message_may_be_larger_than_the_window(void **state)
+{
+    static char message[SR_STREAM_MESSAGE_BYTES_MAX];
+    struct test_client client;
+    struct sr_buf body = {0};
+    (void)state;
+    memset(message, 'm', sizeof(message));
+    int32_t id = chat(&client, "one");
+    for (size_t i = 0; i < 6; i++) {
+        test_frame(&body, 0, message, sizeof(message) - i % 3 * 9000);
+    }
+    test_client_more(&client, id, body.data, body.size, true);
+    const struct test_answer *answer = test_client_finish(&client, id);
+    assert_int_equal(answer->grpc_status, 0);
+    assert_int_equal(answer->body.size, body.size + 2 * (5 + 3));
+    sr_buf_close(&body);
+    test_client_close(&client);
+}
+
 static void check_refusal(const void *data, size_t size, int status, const char *text)
 {
     struct test_client client;
@@ -197,8 +216,8 @@ static void a_bad_message_ends_the_stream(void **state)
 {
     (void)state;
     check_refusal("\0\0\0\0\5cut", 8, SR_GRPC_UNKNOWN, "unexpected EOF");
-    check_refusal("\0\0\1\0\0", 5, SR_GRPC_RESOURCE_EXHAUSTED,
-                  "grpc: received message larger than max (65536 vs. 32768)");
+    check_refusal("\0\0\1\10\1", 5, SR_GRPC_RESOURCE_EXHAUSTED,
+                  "grpc: received message larger than max (67585 vs. 67584)");
     check_refusal("\2\0\0\0\0", 5, SR_GRPC_INTERNAL, "grpc: received unexpected payload format 2");
 }
 
@@ -210,6 +229,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(messages_of_a_client_come_one_by_one, setup, teardown),
         cmocka_unit_test_setup_teardown(what_the_service_cannot_take_comes_again, setup, teardown),
         cmocka_unit_test_setup_teardown(a_client_may_send_for_ever, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_message_may_be_larger_than_the_window, setup, teardown),
         cmocka_unit_test_setup_teardown(a_bad_message_ends_the_stream, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

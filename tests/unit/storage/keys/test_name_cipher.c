@@ -20,7 +20,7 @@
 struct name {
     size_t size;
     size_t encrypted_name_size;
-    uint8_t bytes[SR_KEY_BYTES_MAX];
+    uint8_t bytes[SR_SHORT_NAME_BYTES_MAX];
     uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX + 8];
 };
 
@@ -56,7 +56,7 @@ static void add_awkward_names(void)
 {
     static const uint8_t fills[] = {0x00, 0x01, 0x02, 0x0e, 0x0f, 0x10,
                                     0x11, 0x7f, 0x80, 0xfe, 0xff};
-    uint8_t bytes[SR_KEY_BYTES_MAX];
+    uint8_t bytes[SR_SHORT_NAME_BYTES_MAX];
     for (size_t f = 0; f < sizeof(fills); f++) {
         memset(bytes, fills[f], sizeof(bytes));
         for (size_t size = 0; size <= 64; size++) {
@@ -64,7 +64,7 @@ static void add_awkward_names(void)
         }
     }
     memset(bytes, 'k', sizeof(bytes));
-    for (size_t size = SR_KEY_BYTES_MAX - 20; size <= SR_KEY_BYTES_MAX; size++) {
+    for (size_t size = SR_SHORT_NAME_BYTES_MAX - 20; size <= SR_SHORT_NAME_BYTES_MAX; size++) {
         add_name(bytes, size);
     }
     for (size_t size = 13; size <= 50; size++) { /* markers as content at the edges of blocks */
@@ -112,22 +112,70 @@ static int tear_down(void **state)
     return 0;
 }
 
+/* Decode a name that has no links. */
+static int decode(const struct sr_keycodec *codec, const uint8_t *encrypted_name, size_t size,
+                  uint8_t ret_name[SR_SHORT_NAME_BYTES_MAX], size_t *ret_size, struct sr_err *err)
+{
+    struct sr_buf name = {0};
+    int status = sr_key_decode(codec, (struct sr_bytes){0}, (struct sr_bytes){encrypted_name, size},
+                               &name, err);
+    if (status == SR_OK) {
+        memcpy(ret_name, name.data, name.size);
+        *ret_size = name.size;
+    }
+    sr_buf_close(&name);
+    return status;
+}
+
+static void a_long_name_needs_exactly_its_links(void **state)
+{
+    static const size_t sizes[] = {466, 899, 900, 901, 1335, 1336, SR_KEY_BYTES_MAX};
+    static uint8_t bytes[SR_KEY_BYTES_MAX];
+    (void)state;
+    for (size_t i = 0; i < sizeof(bytes); i++) {
+        bytes[i] = (uint8_t)random_u64();
+    }
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        const struct sr_keycodec *other = codecs[codec_count - 1];
+        struct sr_bytes name = {bytes, sizes[i]};
+        uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX];
+        struct sr_buf buf = {0};
+        struct sr_buf back = {0};
+        struct sr_bytes encrypted = {last, sr_key_encode_links(codecs[0], name, &buf, last)};
+        struct sr_bytes links = {buf.data, buf.size};
+        assert_int_equal(links.size / SR_LINK_BYTES, (sizes[i] - 466) / 435 + 1);
+        assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_OK);
+        assert_true(sr_bytes_equal((struct sr_bytes){back.data, back.size}, name));
+        for (size_t at = 0; at < links.size; at += 1 + links.size / 200) {
+            buf.data[at] ^= 1;
+            assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_CORRUPT);
+            buf.data[at] ^= 1;
+        }
+        links.size -= SR_LINK_BYTES;
+        assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_CORRUPT);
+        links.data += SR_LINK_BYTES;
+        assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_CORRUPT);
+        sr_buf_close(&buf);
+        sr_buf_close(&back);
+    }
+}
+
 static void both_ways_compute_the_same(void **state)
 {
     (void)state;
     for (size_t i = 0; i < name_count; i++) {
         for (size_t c = 0; c < codec_count; c++) {
             uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX];
-            uint8_t back[SR_KEY_BYTES_MAX];
+            uint8_t back[SR_SHORT_NAME_BYTES_MAX];
             size_t size = 0;
             assert_int_equal(
                 sr_key_encode(codecs[c], names[i].bytes, names[i].size, encrypted_name),
                 names[i].encrypted_name_size);
             assert_memory_equal(encrypted_name, names[i].encrypted_name,
                                 names[i].encrypted_name_size);
-            assert_int_equal(sr_key_decode(codecs[c], encrypted_name, names[i].encrypted_name_size,
-                                           back, &size, NULL),
-                             0);
+            assert_int_equal(
+                decode(codecs[c], encrypted_name, names[i].encrypted_name_size, back, &size, NULL),
+                0);
             assert_int_equal(size, names[i].size);
             assert_memory_equal(back, names[i].bytes, size);
         }
@@ -236,7 +284,7 @@ static void garbage_has_an_order_too(void **state)
 static void what_is_no_name_does_not_decode(void **state)
 {
     (void)state;
-    uint8_t out[SR_KEY_BYTES_MAX];
+    uint8_t out[SR_SHORT_NAME_BYTES_MAX];
     uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX + 16];
     size_t size = 0;
     struct sr_err err;
@@ -244,8 +292,7 @@ static void what_is_no_name_does_not_decode(void **state)
         size_t encrypted_name_size = names[i].encrypted_name_size;
         memcpy(encrypted_name, names[i].encrypted_name, encrypted_name_size);
         encrypted_name[encrypted_name_size - 1] ^= 1; /* scrambles the last block */
-        int status =
-            sr_key_decode(codecs[0], encrypted_name, encrypted_name_size, out, &size, &err);
+        int status = decode(codecs[0], encrypted_name, encrypted_name_size, out, &size, &err);
         if (status == SR_OK) { /* then it must be another name's one encoding */
             uint8_t again[SR_ENCRYPTED_NAME_BYTES_MAX];
             assert_int_equal(sr_key_encode(codecs[0], out, size, again), encrypted_name_size);
@@ -254,19 +301,18 @@ static void what_is_no_name_does_not_decode(void **state)
             assert_int_equal(status, SR_CORRUPT);
         }
         if (encrypted_name_size > 16) { /* cut at a block: the last one says that more follows */
-            assert_int_equal(sr_key_decode(codecs[0], names[i].encrypted_name,
-                                           encrypted_name_size - 16, out, &size, &err),
+            assert_int_equal(decode(codecs[0], names[i].encrypted_name, encrypted_name_size - 16,
+                                    out, &size, &err),
                              SR_CORRUPT);
         }
-        assert_int_equal(sr_key_decode(codecs[0], names[i].encrypted_name, encrypted_name_size - 1,
-                                       out, &size, &err),
-                         SR_CORRUPT);
+        assert_int_equal(
+            decode(codecs[0], names[i].encrypted_name, encrypted_name_size - 1, out, &size, &err),
+            SR_CORRUPT);
     }
     memset(encrypted_name, 0, sizeof(encrypted_name));
-    assert_int_equal(sr_key_decode(codecs[0], encrypted_name, 0, out, &size, &err), SR_CORRUPT);
-    assert_int_equal(
-        sr_key_decode(codecs[0], encrypted_name, sizeof(encrypted_name), out, &size, &err),
-        SR_CORRUPT);
+    assert_int_equal(decode(codecs[0], encrypted_name, 0, out, &size, &err), SR_CORRUPT);
+    assert_int_equal(decode(codecs[0], encrypted_name, sizeof(encrypted_name), out, &size, &err),
+                     SR_CORRUPT);
 }
 
 static void *compare_in_a_thread(void *arg)
@@ -323,6 +369,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cipher_is_aes),
+        cmocka_unit_test(a_long_name_needs_exactly_its_links),
         cmocka_unit_test(both_ways_compute_the_same),
         cmocka_unit_test(names_order_as_memcmp),
         cmocka_unit_test(equal_names_order_by_suffix),

@@ -89,7 +89,7 @@ static void older_versions_are_shut_out_by_the_first_short_record(void **state)
 static void add_keys(struct fixture *fixture, int count, int key_bytes, uint64_t *seed)
 {
     static const uint8_t value[256];
-    char key[SR_KEY_BYTES_MAX + 1];
+    char key[SR_SHORT_NAME_BYTES_MAX + 1];
 
     for (int i = 0; i < count; i++) {
         int64_t revision = fixture->store->apply.revision + 1;
@@ -139,10 +139,10 @@ static void a_large_index_keeps_up_between_flushes(void **state)
     fixture_init(&fixture);
     fixture.options.index_buffer_entries_max = 8000;
     fixture_open(&fixture);
-    add_keys(&fixture, 24000, SR_KEY_BYTES_MAX, &seed);
+    add_keys(&fixture, 24000, SR_SHORT_NAME_BYTES_MAX, &seed);
     assert_int_equal(sr_store_index_rest(fixture.store, NULL), SR_OK);
     for (int i = 0; i < 4; i++) {
-        add_keys(&fixture, 4000, SR_KEY_BYTES_MAX, &seed);
+        add_keys(&fixture, 4000, SR_SHORT_NAME_BYTES_MAX, &seed);
         while (sr_store_has_work(fixture.store)) {
             assert_int_equal(sr_store_flush(fixture.store, NULL), SR_OK);
         }

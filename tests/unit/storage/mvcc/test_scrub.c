@@ -9,7 +9,7 @@
 
 #include "storage/mvcc/event.h"
 #include "storage/mvcc/leases.h"
-#include "storage/mvcc/record.h"
+#include "storage/mvcc/links.h"
 #include "storage/mvcc/scrub.h"
 
 #define PAGE 4096
@@ -227,6 +227,32 @@ static void a_version_that_both_tables_lack_is_found(void **state)
     assert_false(opens(0));
 }
 
+/* Without its link, a long key would be missing from ranges. */
+static void a_removed_link_is_found(void **state)
+{
+    static const uint8_t key[1000];
+    struct sr_lmdb *lmdb = &fixture.store->lmdb;
+    struct sr_buf links = {0};
+    struct sr_idx_key row;
+
+    (void)state;
+    fixture_change(&fixture, 0, (struct sr_bytes){key, sizeof(key)}, &(struct sr_bytes){key, 1});
+    fixture_publish(&fixture);
+    fixture_flush(&fixture);
+    fixture_ok(sr_store_index_rest(fixture.store, &err), &err);
+    fixture_ok(scrub_by_pages(), &err);
+    (void)sr_key_encode_links(lmdb->codec, (struct sr_bytes){key, sizeof(key)}, &links, row.bytes);
+    memcpy(row.bytes, links.data, SR_LINK_BYTES);
+    sr_buf_close(&links);
+    row.encrypted_name_size = SR_LINK_BYTES;
+    sr_idx_key_set_revision(&row, SR_LINK_REVISION);
+    delete_row(lmdb->idx, sr_idx_key_val(&row));
+    assert_int_equal(scrub_by_pages(), SR_CORRUPT);
+    assert_non_null(strstr(err.text, "lacks a link"));
+    assert_false(opens(0));
+    assert_non_null(strstr(err.text, "a link was removed"));
+}
+
 static void a_flush_does_not_validate_a_removed_system_record(void **state)
 {
     (void)state;
@@ -305,6 +331,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_version_that_the_index_lacks_is_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_version_that_both_tables_lack_is_found, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_removed_link_is_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flush_does_not_validate_a_removed_system_record, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_pass_goes_on_through_writes_and_starts, set_up,

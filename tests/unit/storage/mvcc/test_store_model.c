@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "storage/mvcc/events.h"
+#include "storage/mvcc/scrub.h"
 
 #define KEYS         48
 #define VERSIONS_MAX 1500
@@ -44,18 +45,22 @@ static int order(const void *a, const void *b)
                             ((const struct model_key *)b)->name);
 }
 
-/* Names that share prefixes and end at the edges of cipher blocks, and some of random bytes. */
-static void make_keys(void)
+/* Names that share prefixes and end at the edges of cipher blocks, and some of random bytes. Long
+ * ones end at the edges of their parts. Some of these are prefixes of the longest. */
+static void make_keys(bool are_long)
 {
-    static const size_t sizes[] = {1, 2, 14, 15, 16, 29, 30, 31, 45, 46, 464, SR_KEY_BYTES_MAX};
-    size_t size_count = sizeof(sizes) / sizeof(sizes[0]);
+    enum { SIZES = 12 };
+    static const size_t short_sizes[SIZES] = {1, 2, 14, 15, 16, 29, 30, 31, 45, 46, 464, 465};
+    static const size_t long_sizes[SIZES] = {30,  464, 465,  466,  467,  480,
+                                             900, 901, 1335, 1336, 2500, SR_KEY_BYTES_MAX};
+    const size_t *sizes = are_long ? long_sizes : short_sizes;
 
     for (size_t i = 0; i < KEYS; i++) {
         struct model_key *key = &model.keys[i];
-        size_t size = sizes[i % size_count];
+        size_t size = sizes[i % SIZES];
         memset(key, 0, sizeof(*key));
         memset(key->bytes, 'k', size);
-        key->bytes[size - 1] = (uint8_t)(i * 5);
+        key->bytes[size - 1] = are_long && i < SIZES ? 'k' : (uint8_t)(i * 5);
         if (i >= KEYS / 2) {
             key->bytes[any(size)] = (uint8_t)any(256);
         }
@@ -444,15 +449,32 @@ static void step(void)
     }
 }
 
+/* When all keys are deleted and compacted, no link is left behind. */
+static void check_emptied(void)
+{
+    for (size_t i = 0; i < KEYS; i++) {
+        fixture_change(&fixture, (uint32_t)i, model.keys[i].name, NULL);
+    }
+    fixture_publish(&fixture);
+    fixture_change(&fixture, 0, sr_bytes_of("last"), &(struct sr_bytes){0});
+    fixture_publish(&fixture);
+    fixture_compact(&fixture, sr_store_revision(fixture.store));
+    fixture_settle(&fixture);
+    assert_int_equal(fixture.store->lmdb.digests.sums[SR_DIGEST_LINK_COUNT], 0);
+    assert_int_equal(sr_gauge_read(&sr_store_metrics(fixture.store)->keys), 1);
+}
+
 static void run(uint64_t seed)
 {
+    bool has_long_keys = seed % 8 > 4;
+
     model.seed = seed * UINT64_C(0x9e3779b97f4a7c15);
-    make_keys();
+    make_keys(has_long_keys);
     fixture_init(&fixture);
     fixture.options.memtable_entries_max = 60;
     fixture.options.index_buffer_entries_max = 1 + seed % 100;
     fixture_open(&fixture);
-    for (int i = 0; i < STEPS; i++) {
+    for (int i = 0; i < (has_long_keys ? STEPS / 5 : STEPS); i++) {
         size_t fullest = 0;
         for (size_t k = 0; k < KEYS; k++) {
             fullest = model.keys[k].count > fullest ? model.keys[k].count : fullest;
@@ -465,6 +487,9 @@ static void run(uint64_t seed)
     check_compacted();
     crash();
     check_gets();
+    struct sr_err err = {0};
+    fixture_ok(sr_scrub_all(fixture.store, &err), &err);
+    check_emptied();
     fixture_close(&fixture);
 }
 
@@ -477,7 +502,7 @@ static void agrees_with_the_model(void **state)
         run(strtoull(seed, NULL, 10));
         return;
     }
-    for (uint64_t i = 1; i <= 4; i++) {
+    for (uint64_t i = 1; i <= 6; i++) {
         run(i);
     }
 }
