@@ -83,6 +83,12 @@ static void propose_step(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_ERASURE_REASON);
         return;
     }
+    /* Hiding writes a copy of the records. So does a cancellation, but that must stay possible. */
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE &&
+        config_of(service)->erasure.grace_period_ms > 0 && !service_takes_puts(service)) {
+        sr_call_fail_api(call, SR_API_NO_SPACE);
+        return;
+    }
     uint8_t random[SR_KEY_BYTES];
     sr_random_bytes(random, sizeof(random));
     Strongroom__ErasureErase erase = STRONGROOM__ERASURE_ERASE__INIT;

@@ -75,13 +75,13 @@ static bool has_file(const struct sr_controller_loop_options *node, const char *
 
 /* What may still lead to an erased key. NULL: nothing. */
 static const char *what_is_left(const struct sr_eraser *eraser,
-                                const struct sr_controller_loop_options *node, uint64_t key_index)
+                                const struct sr_controller_loop_options *node)
 {
     static const char *const states[] = {"incoming/state/data.mdb", "replaced"};
     bool are_destroyed =
         sr_subjects_are_destroyed(sr_store_subjects(node->store), eraser->key_epoch);
     /* A copy of the state for new data keys holds the log until it has applied the erasure. */
-    uint64_t index = has_file(node, "reseal") || eraser->compacted > 0 ? eraser->index : key_index;
+    uint64_t index = has_file(node, "reseal") ? eraser->index : eraser->key_index;
     if (eraser->compacted > 0 && !sr_erasure_is_compacted(node->store, eraser->compacted)) {
         return "history";
     }
@@ -107,13 +107,14 @@ static void confirm(struct sr_eraser *eraser, const struct sr_controller_loop_op
     if (member.destroyed >= eraser->erasures) {
         eraser->erasures = record->erasures;
         eraser->key_epoch = record->key_epoch;
+        eraser->key_index = record->key_index;
         eraser->index = sr_store_applied_index(node->store);
         eraser->compacted =
             record->last_compacted > member.destroyed ? record->compacted_revision : 0;
         eraser->rounds = 0;
         sr_consensus_flush(node->consensus, eraser->index);
     }
-    const char *left = what_is_left(eraser, node, record->key_index);
+    const char *left = what_is_left(eraser, node);
     if (left == NULL) {
         member.id = node->self;
         member.destroyed = eraser->erasures;

@@ -15,9 +15,10 @@ struct sr_eraser {
     uint64_t erasures;
     uint32_t key_epoch;
     uint64_t index;
-    int64_t compacted; /* how far these erasures compacted the history; 0: not at all */
-    unsigned rounds;   /* that it has waited */
-    unsigned rest;     /* rounds before patterns that were refused are proposed again */
+    uint64_t key_index; /* the log must be truncated up to here */
+    int64_t compacted;  /* the history must be compacted up to here; 0: not at all */
+    unsigned rounds;    /* that it has waited */
+    unsigned rest;      /* rounds before patterns that were refused are proposed again */
 };
 
 /* One round. @level: the cluster's feature level. Blocks while it proposes. */

@@ -91,6 +91,12 @@ static void adopt(struct erasure_draft *draft)
     record->key_index = 0;
     record->n_members = record->n_targets = 0;
     record->last_compacted = 0; /* its revision may be of another history; a restore compacts */
+    /* A backup from before a pattern has legacy values up to its own last revision. */
+    for (size_t i = 0; i < record->n_patterns; i++) {
+        if (record->patterns[i]->revision > draft->store->apply.revision) {
+            record->patterns[i]->revision = draft->store->apply.revision;
+        }
+    }
     if (record->legacy != NULL) {
         record->legacy->index = 0;
     }
@@ -138,6 +144,9 @@ static int classify_patterns(struct erasure_draft *draft, const struct sr_change
         bool is_late = false;
         status = erasure_pattern_is_late(change, draft->patterns[i]->text, &is_late, err);
         draft->patterns[i]->is_late = is_late;
+        if (is_late) { /* the log has legacy values, even after the history is compacted */
+            draft->record.key_index = draft->store->apply.applied_index + 1;
+        }
     }
     return status;
 }

@@ -164,19 +164,22 @@ static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entr
                          struct sr_err *err)
 {
     struct erasure_draft *draft = step->draft;
-    if (entry->has_copies) {
-        strongroom__legacy_erasure__init(&draft->legacy);
-        draft->legacy.number = entry->number;
-        draft->legacy.index = draft->store->apply.applied_index + 1;
-        draft->legacy.revision = entry->revision;
-        draft->legacy.time_ms = step->wall_ms;
-        draft->record.legacy = &draft->legacy;
-    }
-    if (!entry->compacted) {
+    if (!entry->has_copies) {
         return SR_OK;
     }
+    strongroom__legacy_erasure__init(&draft->legacy);
+    draft->legacy.number = entry->number;
+    draft->legacy.index = draft->store->apply.applied_index + 1;
+    draft->legacy.revision = entry->revision;
+    draft->legacy.time_ms = step->wall_ms;
+    draft->record.legacy = &draft->legacy;
     draft->record.last_compacted = entry->number;
+    if (!entry->compacted) { /* an earlier compaction may not have removed them yet */
+        draft->record.compacted_revision = step->change.compact_revision;
+        return SR_OK;
+    }
     draft->record.compacted_revision = entry->revision;
+    draft->record.key_index = draft->legacy.index;
     return sr_compact(draft->store, step->change.hash, entry->revision, err);
 }
 

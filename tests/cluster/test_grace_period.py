@@ -105,6 +105,20 @@ def test_only_a_second_listed_administrator_confirms(there, node):
     put(node, b"person/1/notes", b"a new record")
 
 
+def test_a_full_disk_rejects_a_request_but_not_a_cancellation(there, node):
+    cluster = there.cluster
+    erase(cluster, HER)
+    assert node.stop() == 0
+    cluster.storage["disk_reserve_bytes"] = 1 << 40
+    node.write_config()
+    node.start()
+    wait_for(lambda: "NOSPACE" in cluster.etcdctl("alarm", "list", check=False).stdout, "the alarm")
+    assert "space exceeded" in refusal(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
+    assert [hidden.subject for hidden in status(node).record.hidden] == [HER.encode()]
+    assert "visible again" in as_client(cluster, "app", "--cancel", "--wait", "0").stdout
+    assert not status(node).record.hidden
+
+
 def test_a_new_leader_ends_the_grace_period(there):
     cluster = there.cluster
     for node in cluster.nodes:
@@ -200,3 +214,45 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     assert "recovery key" not in verdict()
     wait_for(lambda: not list(there.target.glob(f"*/snapshots/*-{old}.sra")), "their removal")
     assert not Investigator(there.key).read_target(there.target).finds(needles)
+
+
+def test_values_that_were_put_again_and_compacted_leave_the_log_too(there):
+    cluster, node = there.cluster, there.nodes[0]
+    cluster.nodes = [node]
+    node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
+    node.write_config()
+    cluster.start()
+    wait_for(lambda: status(node).record.patterns, "the first pattern")
+    erase(cluster, "staff/1/", "--wait", "0")
+    wait_for(lambda: status(node).holders[0].destroyed == 1, "the first erasure")
+    put(node, b"person/1/old", b"legacy value")
+    assert node.stop() == 0
+    start_with_subjects(cluster)
+    wait_for(lambda: len(status(node).record.patterns) == 2, "the second pattern")
+    cluster.etcdctl("compact", str(put(node, b"person/1/old", b"encrypted by subject")))
+    cluster.strongroom("snapshot", "now")
+
+    told = erase(cluster, HER)
+    assert told["complete"] and not told["compacted"]
+    assert node.stop() == 0
+    assert not Investigator(there.key).read_node(node).finds({"value": b"legacy value"})
+
+
+def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(there):
+    cluster, node = there.cluster, there.nodes[0]
+    cluster.nodes = [node]
+    node.write_config()
+    cluster.start()
+    old = put(node, b"person/1/old", b"legacy value")
+    cluster.strongroom("snapshot", "now")
+    for _ in range(3):
+        put(node, b"ward/1", b"v")
+    assert node.stop() == 0
+    start_with_subjects(cluster)
+    cluster.strongroom("snapshot", "now")
+    wait_for(lambda: list(there.target.glob("subjects/*/*.srk")), "the upload of the keys")
+
+    assert restore_anew(there, "--at", str(old), "--bump", "0").returncode == 0
+    assert put(there.start(), b"person/1/old", b"encrypted by subject") < old + 3
+    cluster.strongroom("erase", HER, "--reason", "article 17", "--yes", "--wait", "0")
+    assert "compacted" in refusal(node, messages.RangeRequest(key=b"person/1/old", revision=old))

@@ -183,6 +183,22 @@ static void test_only_a_subject_with_legacy_values_compacts_the_history(void **s
     }
 }
 
+static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, put_text("q/1/", "legacy"));
+    applied(fixture, configure("q/*/"));
+    int64_t revision = applied(fixture, sealed(fixture, put_text("q/1/", "v")));
+    applied(fixture, compact(revision));
+    applied(fixture, erase("q/1/"));
+    assert_int_equal(sr_store_compact_revision(fixture->store), revision);
+    assert_false(sr_erasure_is_compacted(fixture->store, revision));
+    Strongroom__ErasureRecord *record = sr_store_erasure(fixture->store);
+    assert_int_equal(record->last_compacted, record->erasures);
+    assert_int_equal(record->compacted_revision, revision);
+    sr_erasure_free(record);
+}
+
 static void test_requests_beyond_the_limits_change_nothing(void **state)
 {
     enum { VALUE_BYTES = 1024 * 1024 };
@@ -219,6 +235,7 @@ int main(void)
         subjects_test(test_a_key_is_not_destroyed_before_it_is_due),
         subjects_test(test_a_sorted_read_survives_a_request_between_its_slices),
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
+        subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
         subjects_test(test_requests_beyond_the_limits_change_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
