@@ -296,6 +296,7 @@ def test_what_is_not_set_up_needs_attention(one_node):
         page.says(question, "attention", text)
     assert "Failed logins" not in page.tables
     page.says("record", "ok", "Not asked.")
+    assert "any client may remove members" in one_node.nodes[0].log()
 
 
 def test_a_long_table_says_what_it_leaves_out(one_node):

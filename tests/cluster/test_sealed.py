@@ -2,13 +2,17 @@
 """No key name and no value is on a disk or in a log in the clear."""
 
 import os
+import pathlib
+import re
 import signal
 import socket
 import subprocess
 import sys
 
 import pytest
+import search
 from cluster import PATIENCE_S, STRONGROOM, wait_for
+from test_init import is_sanitized
 
 NAME = "customer-4711-passport"
 VALUE = "P<D<<MUSTERMANN<<ERIKA"
@@ -119,3 +123,19 @@ def test_a_command_with_a_recovery_key_leaves_no_core(one_node, core_dir):
             it.send_signal(signal.SIGABRT)
             assert it.wait(timeout=PATIENCE_S) == -signal.SIGABRT
     assert list(core_dir.iterdir()) == []
+
+
+def test_data_keys_are_in_locked_memory_and_the_master_key_is_not_kept(one_node):
+    node = one_node.nodes[0]
+    one_node.start()
+    one_node.put(NAME, VALUE)
+    keys = {name: key for name, key in search.node_keys(node).items() if name.startswith(("master", "data"))}
+    found = search.in_memory(node.process.pid, keys)
+    assert set(found) == {"data 1"}
+    smaps = pathlib.Path(f"/proc/{node.process.pid}/smaps").read_text(encoding="utf-8")
+    mappings = re.findall(r"^([0-9a-f]+)-([0-9a-f]+) .*?^VmFlags:(.*?)$", smaps, re.M | re.S)
+    wanted = {"dd"} if is_sanitized() or "cannot lock" in node.log() else {"dd", "lo"}  # sanitizers ignore mlock
+    for place in found["data 1"]:
+        address = int(place.split()[0], 16)
+        [flags] = [flags for begin, end, flags in mappings if int(begin, 16) <= address < int(end, 16)]
+        assert wanted <= set(flags.split())
