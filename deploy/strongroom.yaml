@@ -123,6 +123,9 @@ client:
   # Open connections, 1 to 10000, of about 100 KiB each. More are closed at once. One host gets three
   # quarters of them. They need as many open files, and 704 for the rest of the node (LimitNOFILE).
   connections_max: 10000
+  # The largest write that this node accepts, 65536 to 3670016 (etcd's --max-request-bytes). Give all
+  # members the same value. Kubernetes can send objects of up to 3 MiB.
+  request_bytes_max: 1572864
   # A call that has waited for the other members for this long is answered with a timeout, 100 to
   # 600000. Reading takes as long as it takes, or as its client waits. When left out it is 5000 and
   # two election timeouts, as etcd's: a new leader is there before that.

@@ -97,6 +97,7 @@ static int open_client_loops(struct sr_node *node, struct sr_err *err)
         .listen = node->config->client.listen,
         .tls = &tls,
         .loop_count = node->loop_count,
+        .request_bytes_max = node->config->client.request_bytes_max,
         .connections_max = sr_descriptors_for(node->config->client.connections_max),
     };
     int status = sr_rpc_open(&options, &node->rpc, err);

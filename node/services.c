@@ -143,6 +143,7 @@ static void describe_services(struct sr_node *node, struct sr_service_context *r
         .passwords = node->passwords,
         .login_rules = sr_login_rules_of(config),
         .audit = sr_audit_policy_of(config),
+        .request_bytes_max = config->client.request_bytes_max,
         .request_timeout_ms = config->client.request_timeout_ms,
         .administrators = config->cluster.administrators,
         .administrator_count = config->cluster.administrators_count,

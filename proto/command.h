@@ -27,7 +27,8 @@ const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_b
 int sr_command_check(struct sr_bytes packed, struct sr_err *err);
 
 /* Append the packed @command to @out, if it may go into the log. SR_API_REQUEST_TOO_LARGE: it is
- * larger than SR_REQUEST_BYTES_MAX, or takes too much memory to unpack. Then @out is as before. */
+ * larger than SR_REQUEST_BYTES_CEILING, or takes too much memory to unpack. Then @out is as before.
+ */
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out);
 
 #endif

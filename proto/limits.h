@@ -11,9 +11,11 @@
 /* etcd limits keys only by the request size. Vault needs about 60 bytes for each part of a path,
  * and an S3 object name has up to 1,024. Keys of more than 465 bytes cost more (decision 0086). */
 #define SR_KEY_BYTES_MAX 32768
-/* etcd's --max-request-bytes: what one replicated command may weigh. */
-#define SR_REQUEST_BYTES_MAX (1536 * 1024)
-/* etcd's gRPC bound: the request limit and 512 KiB of overhead. */
+/* The size of one replicated command: the default of client.request_bytes_max, which is that of
+ * etcd's --max-request-bytes, and its highest value (decision 0087). Kubernetes needs 3 MiB. */
+#define SR_REQUEST_BYTES_MAX     (1536 * 1024)
+#define SR_REQUEST_BYTES_CEILING (3584 * 1024)
+/* etcd's gRPC bound: the default request limit and 512 KiB of overhead. It follows the setting. */
 #define SR_MESSAGE_BYTES_MAX (2048 * 1024)
 /* etcd's --max-txn-ops. A nested transaction gets what its parent has left. */
 #define SR_TXN_OPS_MAX 128
@@ -36,7 +38,7 @@
 #define SR_UNPACK_BYTES_MAX (48 * 1024 * 1024)
 /* The same for a command that is being applied. No command of SR_BATCH_BYTES_MAX can take more: a
  * packed byte takes less than 140 bytes of memory. */
-#define SR_APPLY_UNPACK_BYTES_MAX (320 * 1024 * 1024)
+#define SR_APPLY_UNPACK_BYTES_MAX (640 * 1024 * 1024)
 /* A remembered answer of a request with an id; larger ones are remembered without content. */
 #define SR_REMEMBERED_ANSWER_BYTES_MAX (16 * 1024)
 /* How many request ids are remembered while any member's feature level is below 4. The oldest are
@@ -136,8 +138,10 @@
 /* Commands that wait to be proposed or forwarded, in number and bytes. Beyond, they are refused. */
 #define SR_PROPOSALS_WAITING_MAX      16384
 #define SR_PROPOSAL_BYTES_WAITING_MAX (64 * 1024 * 1024)
-/* One log entry. It has room for a command of the largest size, or for many small ones. */
-#define SR_BATCH_BYTES_MAX    (2 * 1024 * 1024)
+/* One log entry. It has room for a command of the largest size. Several commands share an entry
+ * only up to the second size. */
+#define SR_BATCH_BYTES_MAX    (4 * 1024 * 1024)
+#define SR_BATCH_FILL_BYTES   (2 * 1024 * 1024)
 #define SR_BATCH_COMMANDS_MAX 4096
 /* Entries that the leader sends to a follower before it waits for an answer. */
 #define SR_INFLIGHT_ENTRIES_MAX 1024

@@ -45,9 +45,11 @@ enum sr_api_error sr_validate_compaction(const Etcdserverpb__CompactionRequest *
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_validate_size(size_t size)
+enum sr_api_error sr_validate_size(size_t size, size_t bytes_max)
 {
-    return size > SR_REQUEST_BYTES_MAX ? SR_API_REQUEST_TOO_LARGE : SR_API_NONE;
+    return size > (bytes_max > 0 ? bytes_max : (size_t)SR_REQUEST_BYTES_MAX)
+               ? SR_API_REQUEST_TOO_LARGE
+               : SR_API_NONE;
 }
 
 static enum sr_api_error validate_txn(const Etcdserverpb__TxnRequest *request, size_t budget);

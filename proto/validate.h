@@ -21,8 +21,8 @@ enum sr_api_error sr_validate_delete_range(const Etcdserverpb__DeleteRangeReques
 enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request);
 enum sr_api_error sr_validate_compaction(const Etcdserverpb__CompactionRequest *request);
 
-/* @size: of the packed Command. */
-enum sr_api_error sr_validate_size(size_t size);
+/* @size: of the packed Command. @bytes_max: the configured limit, or 0 for the default. */
+enum sr_api_error sr_validate_size(size_t size, size_t bytes_max);
 
 /* Whether every operation of both branches is a Range, and, for the second, a serializable one. A
  * read-only transaction stays out of the log: it needs a read index, and not even that if it is

@@ -37,8 +37,8 @@ static int take_record(struct pass *pass, const json_t *object, struct sr_err *e
     if (pass->key.size == 0 || pass->key.size > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_INVALID, "the key must have 1 to %d bytes", SR_KEY_BYTES_MAX);
     }
-    if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_MAX) {
-        return sr_err_set(err, SR_INVALID, "key and value have more than 1.5 MiB");
+    if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
+        return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
     }
     if (json_is_string(json_object_get(object, "lease")) && !pass->call->with_leased) {
         pass->leased++;

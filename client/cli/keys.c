@@ -81,7 +81,7 @@ static void print_put_help(void)
     fputs("usage: strongroom put KEY VALUE [OPTION]...\n"
           "       strongroom put KEY [--file FILE] [OPTION]...\n"
           "\n"
-          "Writes a record. Without VALUE, the value is all of standard input, up to 1.5 MiB.\n"
+          "Writes a record. Without VALUE, it reads standard input (by default up to 1.5 MiB).\n"
           "Give confidential values that way: other users of a machine can see command lines.\n"
           "Put -- before a key or value that begins with a dash.\n"
           "\n"
@@ -111,7 +111,7 @@ static int put_record(struct invocation *call)
     }
     struct sr_buf value = {0};
     struct sr_err err = {0};
-    int code = input_read(call->file, (size_t)SR_REQUEST_BYTES_MAX, &value, &err) == SR_OK
+    int code = input_read(call->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err) == SR_OK
                    ? put_value(call, text_of(&value))
                    : output_failure(call->command, EXIT_USAGE, NULL, "%s", err.text);
     sr_buf_wipe(&value);

@@ -97,7 +97,7 @@ void strongroom_dispatch(struct strongroom *client);
 enum strongroom_code strongroom_get(struct strongroom *client, struct strongroom_bytes key,
                                     const struct strongroom_options *options,
                                     const struct strongroom_result **ret);
-/* Write @value, of less than 1.5 MiB. Options: lease, fence, repeat, PREVIOUS.
+/* Write @value, by default below 1.5 MiB. Options: lease, fence, repeat, PREVIOUS.
  * Result: revision; records with PREVIOUS. NOT_FOUND: the lease. */
 enum strongroom_code strongroom_put(struct strongroom *client, struct strongroom_bytes key,
                                     struct strongroom_bytes value,

@@ -33,6 +33,7 @@ struct sr_service_context {
     struct sr_store *store;
     struct sr_consensus *consensus;
     unsigned request_timeout_ms;
+    size_t request_bytes_max; /* 0: SR_REQUEST_BYTES_MAX */
     /* Common names of the clients that may change the cluster. Without any name, all may. */
     char *const *administrators;
     size_t administrator_count;

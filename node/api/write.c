@@ -69,13 +69,19 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         command->user = &caller;
     }
     command->wall_ms = sr_clock_wall_ms();
+    enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
+                                               service->context->request_bytes_max);
+    if (error != SR_API_NONE) {
+        service_pending_fail(service, pending, error);
+        return NULL;
+    }
     if (!service_seal_values(service, pending, command)) {
         return NULL;
     }
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command->origin;
     proposal->sequence = command->sequence;
-    enum sr_api_error error = sr_command_pack(command, &proposal->command);
+    error = sr_command_pack(command, &proposal->command);
     if (error == SR_API_NONE && !sr_consensus_propose(service->context->consensus, proposal)) {
         error = SR_API_TOO_MANY_REQUESTS;
     }

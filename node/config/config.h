@@ -80,6 +80,7 @@ struct sr_config {
         struct sr_config_tls tls;
         unsigned loops;              /* 0: as many as cores, at most 8 */
         unsigned connections_max;    /* default SR_CONNECTIONS_MAX */
+        unsigned request_bytes_max;  /* default SR_REQUEST_BYTES_MAX */
         unsigned request_timeout_ms; /* default SR_REQUEST_TIMEOUT_MS + 2 election timeouts */
         unsigned drain_timeout_ms;   /* default 10000 */
         unsigned watch_progress_ms;  /* default 600000 */

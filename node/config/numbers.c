@@ -50,6 +50,7 @@ static const struct number numbers[] = {
     NUMBER(cluster.feature_level, 1, SR_FEATURE_LEVEL, SR_FEATURE_LEVEL),
     NUMBER(client.loops, 0, 8, 0),
     NUMBER(client.connections_max, 1, SR_CONNECTIONS_MAX, SR_CONNECTIONS_MAX),
+    NUMBER(client.request_bytes_max, 65536, SR_REQUEST_BYTES_CEILING, SR_REQUEST_BYTES_MAX),
     NUMBER(client.request_timeout_ms, 100, 600000, 0), /* its default follows the election's */
     NUMBER(client.drain_timeout_ms, 0, 600000, 10000),
     NUMBER(client.watch_progress_ms, 100, 86400000, 600000),

@@ -106,6 +106,7 @@ static const cyaml_schema_field_t client_fields[] = {
     CYAML_FIELD_MAPPING("tls", CYAML_FLAG_DEFAULT, CLIENT, tls, tls_fields),
     CYAML_FIELD_UINT("loops", IF_GIVEN, CLIENT, loops),
     CYAML_FIELD_UINT("connections_max", IF_GIVEN, CLIENT, connections_max),
+    CYAML_FIELD_UINT("request_bytes_max", IF_GIVEN, CLIENT, request_bytes_max),
     CYAML_FIELD_UINT("request_timeout_ms", IF_GIVEN, CLIENT, request_timeout_ms),
     CYAML_FIELD_UINT("drain_timeout_ms", IF_GIVEN, CLIENT, drain_timeout_ms),
     CYAML_FIELD_UINT("watch_progress_ms", IF_GIVEN, CLIENT, watch_progress_ms),

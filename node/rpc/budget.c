@@ -109,7 +109,7 @@ bool rpc_budget_may_hand(const struct rpc_call *call)
      */
     bool is_compressed = call->prefix[0] == 1;
     bool takes_time = is_compressed || call->json != NULL;
-    size_t size = is_compressed ? SR_MESSAGE_BYTES_MAX : call->body.size;
+    size_t size = is_compressed ? loop->rpc->message_bytes_max : call->body.size;
     size_t served = held(&loop->rpc->metrics.served_bytes);
     return (size <= FREE_BYTES || served == 0 || served + size <= SR_BODY_BYTES_SERVED_MAX) &&
            (!takes_time || loop->inflated_bytes < SR_MESSAGE_BYTES_MAX);

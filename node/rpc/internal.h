@@ -324,6 +324,7 @@ struct sr_rpc {
     struct sr_rpc_metrics metrics;
     struct sr_tls *tls;
     atomic_size_t connections_max;
+    uint32_t message_bytes_max;          /* of a unary call */
     struct sr_gauge admitted;            /* connections with a certificate */
     struct sr_gauge held[SR_HOST_SLOTS]; /* the same for each host */
     struct rpc_acceptor acceptor;

@@ -73,7 +73,7 @@ static bool decompress(struct rpc_call *call)
     struct sr_buf message = {0};
     struct sr_err err = {0};
     int status = grpc_inflate((struct sr_bytes){call->body.data, call->body.size}, &message,
-                              SR_MESSAGE_BYTES_MAX, &err);
+                              call->connection->loop->rpc->message_bytes_max, &err);
     rpc_budget_inflated(call, message.size);
     sr_buf_wipe(&call->body); /* it may have a password: the service has not said yet */
     call->body = message;
@@ -200,7 +200,7 @@ static void take_message(struct rpc_call *call, const uint8_t *data, size_t size
     }
     if (!call->has_prefix) {
         call->has_prefix = true;
-        if (!rpc_request_check_prefix(call, SR_MESSAGE_BYTES_MAX)) {
+        if (!rpc_request_check_prefix(call, call->connection->loop->rpc->message_bytes_max)) {
             return;
         }
         rpc_budget_expect(call);

@@ -69,8 +69,9 @@ struct sr_rpc;
 struct sr_rpc_options {
     const char *listen; /* host:port */
     const struct sr_tls_files *tls;
-    unsigned loop_count;    /* 1 .. 8 */
-    size_t connections_max; /* 0: SR_CONNECTIONS_MAX */
+    unsigned loop_count;      /* 1 .. 8 */
+    size_t connections_max;   /* 0: SR_CONNECTIONS_MAX */
+    size_t request_bytes_max; /* 0: SR_REQUEST_BYTES_MAX. A message may have 512 KiB more */
 };
 
 /* Bind and create the loops, not yet running. SR_NETWORK when the address is taken. */

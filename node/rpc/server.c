@@ -22,6 +22,11 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
     atomic_store(&rpc->metrics.methods[0].path, "other");
     rpc->connections_max =
         options->connections_max == 0 ? SR_CONNECTIONS_MAX : options->connections_max;
+    rpc->message_bytes_max = SR_MESSAGE_BYTES_MAX;
+    if (options->request_bytes_max > 0) {
+        rpc->message_bytes_max =
+            (uint32_t)options->request_bytes_max + (SR_MESSAGE_BYTES_MAX - SR_REQUEST_BYTES_MAX);
+    }
     rpc->acceptor.fd = -1;
     rpc->acceptor.reserve_fd = -1;
     return rpc;

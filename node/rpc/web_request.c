@@ -11,7 +11,7 @@
 #include "proto/from_json.h"
 
 /* Bytes in base64 take a third more. The rest is room for names and brackets. */
-#define JSON_BYTES_MAX        ((size_t)SR_MESSAGE_BYTES_MAX / 3 * 4 + (size_t)64 * 1024)
+#define JSON_BYTES_OF(bytes)  ((size_t)(bytes) / 3 * 4 + (size_t)64 * 1024)
 #define STREAM_JSON_BYTES_MAX ((size_t)SR_STREAM_MESSAGE_BYTES_MAX / 3 * 4 + 1024)
 
 /* ---- The head ---- */
@@ -83,9 +83,10 @@ void rpc_web_take(struct rpc_call *call, const uint8_t *data, size_t size)
 {
     bool is_first = call->body.size == 0;
     bool is_told = call->content_length != SIZE_MAX;
-    size_t expected = is_told ? call->content_length : JSON_BYTES_MAX;
-    if (expected > JSON_BYTES_MAX || call->body.size + size > JSON_BYTES_MAX) {
-        refuse_as_large(call, is_told ? expected : call->body.size + size, JSON_BYTES_MAX);
+    size_t size_max = JSON_BYTES_OF(call->connection->loop->rpc->message_bytes_max);
+    size_t expected = is_told ? call->content_length : size_max;
+    if (expected > size_max || call->body.size + size > size_max) {
+        refuse_as_large(call, is_told ? expected : call->body.size + size, size_max);
         return;
     }
     if (is_first) {
@@ -103,7 +104,8 @@ bool rpc_web_unpack(struct rpc_call *call, struct sr_bytes json, struct sr_buf *
         rpc_call_refuse(call, SR_GRPC_INVALID_ARGUMENT, err.text);
         return false;
     }
-    size_t size_max = call->is_stream ? SR_STREAM_MESSAGE_BYTES_MAX : SR_MESSAGE_BYTES_MAX;
+    size_t size_max = call->is_stream ? SR_STREAM_MESSAGE_BYTES_MAX
+                                      : call->connection->loop->rpc->message_bytes_max;
     if (out->size > size_max) {
         refuse_as_large(call, out->size, size_max);
         return false;

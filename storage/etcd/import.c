@@ -241,10 +241,10 @@ static int check_pair(const Mvccpb__KeyValue *pair, int64_t revision, struct sr_
                           "revision %" PRId64 " has a key of %zu bytes; the longest here has %d",
                           revision, pair->key.len, SR_KEY_BYTES_MAX);
     }
-    if (pair->value.len > SR_REQUEST_BYTES_MAX) {
+    if (pair->value.len > SR_REQUEST_BYTES_CEILING) {
         return sr_err_set(err, SR_LIMIT,
                           "revision %" PRId64 " has a value of %zu bytes; the longest here has %d",
-                          revision, pair->value.len, SR_REQUEST_BYTES_MAX);
+                          revision, pair->value.len, SR_REQUEST_BYTES_CEILING);
     }
     return SR_OK;
 }

@@ -33,8 +33,9 @@ struct sr_store;
 
 #define SR_SNAPSHOT_ID_BYTES   16
 #define SR_SNAPSHOT_HASH_BYTES 32
-/* Chunks are filled up to 1 MiB. A larger record has a chunk of its own. */
-#define SR_SNAPSHOT_CHUNK_BYTES_MAX ((size_t)2 * 1024 * 1024)
+/* Chunks are filled up to 1 MiB. A larger record has a chunk of its own. The first chunk holds all
+ * system records. */
+#define SR_SNAPSHOT_CHUNK_BYTES_MAX ((size_t)4 * 1024 * 1024)
 
 /* A place in a snapshot. Everything before it has been read, or is safely staged. A writer gives it
  * to a reader, which then continues from there. */

@@ -122,13 +122,6 @@ static enum sr_api_error seal_value(void *arg, struct sr_bytes key, ProtobufCBin
         return is_configured(sealer, key) ? SR_API_SUBJECTS_UNKNOWN : SR_API_NONE;
     }
     if (command->key_epoch == 0) {
-        bool is_small = command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT &&
-                        command->put->base.n_unknown_fields == 0 &&
-                        value->len < SR_REQUEST_BYTES_MAX / 2;
-        if (!is_small &&
-            strongroom__command__get_packed_size(command) > (size_t)SR_REQUEST_BYTES_MAX) {
-            return SR_API_REQUEST_TOO_LARGE;
-        }
         command->key_epoch = sealer->patterns.key_epoch;
         command->subjects_known = true;
     }

@@ -25,7 +25,7 @@ void sr_subject_sealer_free(struct sr_subject_sealer *sealer); /* before its sto
 bool sr_subject_sealer_expect(struct sr_subject_sealer *sealer, struct sr_bytes key);
 /* Seal the values of @command, which is complete otherwise. They are valid until the next call.
  * SUBJECTS_UNKNOWN: a key matches one of the @count patterns in @configured, but none of the
- * cluster's. REQUEST_TOO_LARGE: the command was so before. TOO_MANY_REQUESTS: memory is short. */
+ * cluster's. TOO_MANY_REQUESTS: memory is short. */
 enum sr_api_error sr_subject_command_seal(struct sr_subject_sealer *sealer,
                                           Strongroom__Command *command, char *const *configured,
                                           size_t count);

@@ -123,6 +123,7 @@ CASES = {
 }
 ELSEWHERE = {
     "APPLY_UNPACK_BYTES_MAX": "tests/unit/proto/test_command.c",
+    "REQUEST_BYTES_CEILING": "tests/cluster/test_request_size.py",
     "RESPONSE_BYTES_MAX": "tests/unit/storage/state/test_txn.c",
     "TXN_FREE_PASSES_MAX": "tests/unit/storage/state/test_txn.c",
     "TXN_WORK_MAX": "tests/unit/node/api/test_work.c, tests/attack/test_heavy_transactions.py",

@@ -67,7 +67,7 @@ static bool fits(const struct sr_buf *entry, size_t commands, size_t bytes)
     size_t size = entry->size + bytes + commands * COMMAND_HEADER_BYTES;
     size_t count = sr_batch_count(entry) + commands;
     return sr_batch_count(entry) == 0 ||
-           (size <= SR_BATCH_BYTES_MAX && count <= SR_BATCH_COMMANDS_MAX);
+           (size <= SR_BATCH_FILL_BYTES && count <= SR_BATCH_COMMANDS_MAX);
 }
 
 static void add_own(struct sr_core *core, struct sr_core_batch *batch, struct sr_buf *entry)
@@ -135,7 +135,7 @@ static void propose_one(struct sr_core *core)
     const struct sr_gather *gather = &batches->gather;
     size_t bytes = gather->waiting_bytes + gather->waiting * COMMAND_HEADER_BYTES;
     sr_buf_reserve(&entry,
-                   bytes < SR_BATCH_BYTES_MAX ? bytes : 0); /* or it is copied as it grows */
+                   bytes < SR_BATCH_FILL_BYTES ? bytes : 0); /* or it is copied as it grows */
     sr_batch_begin(&entry, raft_current_term(&core->raft));
     if (batches->own_first) {
         add_own(core, batch, &entry);

@@ -39,7 +39,7 @@ static size_t gather_commands(struct sr_core *core, struct sr_core_batch *batch)
     while (own->head != NULL && count < SR_BATCH_COMMANDS_MAX) {
         struct sr_proposal *proposal = proposal_of(own->head);
         bytes += proposal->command.size + COMMAND_HEADER_BYTES;
-        if (count > 0 && bytes > SR_BATCH_BYTES_MAX) {
+        if (count > 0 && bytes > SR_BATCH_FILL_BYTES) {
             break;
         }
         sr_core_list_pop(own);

@@ -196,8 +196,9 @@ static void deletes_sizes_and_compactions(void **state)
                      SR_API_KEY_NOT_PROVIDED);
     assert_int_equal(sr_validate_delete_range(del("z", text("a"))->request_delete_range),
                      SR_API_NONE);
-    assert_int_equal(sr_validate_size(SR_REQUEST_BYTES_MAX), SR_API_NONE);
-    assert_int_equal(sr_validate_size(SR_REQUEST_BYTES_MAX + 1), SR_API_REQUEST_TOO_LARGE);
+    assert_int_equal(sr_validate_size(SR_REQUEST_BYTES_MAX, 0), SR_API_NONE);
+    assert_int_equal(sr_validate_size(SR_REQUEST_BYTES_MAX + 1, 0), SR_API_REQUEST_TOO_LARGE);
+    assert_int_equal(sr_validate_size(101, 100), SR_API_REQUEST_TOO_LARGE);
     Etcdserverpb__CompactionRequest compaction = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     compaction.revision = -1;
     assert_int_equal(sr_validate_compaction(&compaction), SR_API_NONE);
