@@ -323,7 +323,8 @@ log:
 #       endpoint: https://s3.eu-west-3.example
 #       virtual_host: false # true: https://BUCKET.HOST/KEY instead of https://HOST/BUCKET/KEY
 #       # As ~/.aws/credentials, readable by its owner only; or a command that prints them. Neither:
-#       # AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN of the environment.
+#       # AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN of the environment, or else
+#       # the AWS role of the pod, the task, or the instance.
 #       credentials_file: /etc/strongroom/paris.credentials
 #       profile: default
 #       # credentials_command: /usr/local/bin/paris-credentials

@@ -23,7 +23,7 @@ const char source_help[] =
     "                           settings for S3, if the configuration does not have them.\n"
     "                           Without a file, credentials come from AWS_ACCESS_KEY_ID,\n"
     "                           AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN in the\n"
-    "                           environment\n"
+    "                           environment, or else from the machine's AWS role\n"
     "  --cluster ID             which cluster is meant, if several have shipped there\n"
     "  --signed-by FINGERPRINT  ignore what another key has signed. Without this option,\n"
     "                           compare the fingerprint that is printed\n"

@@ -16,6 +16,7 @@
 
 #include "base/secret.h"
 #include "base/shell.h"
+#include "storage/target/credentials_aws.h"
 
 static int read_all(int fd, const char *path, char *text, size_t *ret_size, struct sr_err *err)
 {
@@ -63,31 +64,26 @@ static int read_file(const char *path, char *text, size_t *ret_size, struct sr_e
     return status;
 }
 
-static int take_variable(char *out, size_t size_max, const char *name, struct sr_err *err)
+static int from_environment(const struct sr_credentials_source *source, struct sr_credentials *ret,
+                            struct sr_err *err)
 {
-    const char *value = getenv(name);
-    if (value != NULL && strlen(value) >= size_max) {
-        return sr_err_set(err, SR_INVALID, "%s is too long", name);
+    static const char *const names[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
+                                        "AWS_SESSION_TOKEN"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        const char *value = getenv(names[i]);
+        if (value != NULL && !sr_credentials_set(ret, sr_bytes_of(names[i]), sr_bytes_of(value))) {
+            return sr_err_set(err, SR_INVALID, "%s is too long, or has invalid characters",
+                              names[i]);
+        }
     }
-    (void)snprintf(out, size_max, "%s", value == NULL ? "" : value);
-    return SR_OK;
-}
-
-static int from_environment(struct sr_credentials *ret, struct sr_err *err)
-{
-    int status = take_variable(ret->access_key, sizeof(ret->access_key), "AWS_ACCESS_KEY_ID", err);
-    if (status == SR_OK) {
-        status =
-            take_variable(ret->secret_key, sizeof(ret->secret_key), "AWS_SECRET_ACCESS_KEY", err);
+    if (ret->access_key[0] != 0 && ret->secret_key[0] != 0) {
+        return SR_OK;
     }
-    if (status == SR_OK) {
-        status =
-            take_variable(ret->session_token, sizeof(ret->session_token), "AWS_SESSION_TOKEN", err);
-    }
-    if (status == SR_OK && (ret->access_key[0] == 0 || ret->secret_key[0] == 0)) {
-        status = sr_err_set(err, SR_NOT_FOUND,
-                            "neither a credentials file nor a command is configured, and the "
-                            "environment has no AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    sr_secret_wipe(ret, sizeof(*ret));
+    int status = sr_credentials_from_role(source, ret, err);
+    if (status == SR_NOT_FOUND) {
+        (void)sr_err_prefix(err, "no credentials file, command, or AWS role is configured, and "
+                                 "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set");
     }
     return status;
 }
@@ -119,8 +115,9 @@ int sr_credentials_load(const struct sr_credentials_source *source, struct sr_cr
                         struct sr_err *err)
 {
     struct sr_credentials *fresh = sr_secret_alloc(sizeof(*fresh));
-    int status = source->file != NULL || source->command != NULL ? from_text(source, fresh, err)
-                                                                 : from_environment(fresh, err);
+    int status = source->file != NULL || source->command != NULL
+                     ? from_text(source, fresh, err)
+                     : from_environment(source, fresh, err);
     if (status == SR_OK) {
         memcpy(ret, fresh, sizeof(*ret));
     }

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the credentials of an S3 target from a file, a command, or the environment. They are kept
- * in secret memory, and read again before they expire. Inside storage/target only.
+ * Reads the credentials of an S3 target from a file, a command, the environment, or an AWS role.
+ * They are kept in secret memory, and read again before they expire. Inside storage/target only.
  */
 #ifndef SR_STORAGE_TARGET_CREDENTIALS_H
 #define SR_STORAGE_TARGET_CREDENTIALS_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #define SR_CREDENTIALS_TEXT_MAX ((size_t)64 * 1024)
@@ -27,12 +29,14 @@ struct sr_credentials_source {
     const char *file;
     const char *profile; /* of the file; NULL: "default" */
     const char *command;
+    const char *region; /* of STS */
+    const char *proxy;  /* for STS; NULL: none */
     const atomic_bool *cancelled;
 };
 
 /* Read the credentials. SR_NOT_FOUND, SR_REFUSED (others may read the file, or the command failed),
- * SR_INVALID (not understood), SR_TIMEOUT (the command took more than 30 s), SR_CLOSED. No error
- * text shows any part of them. */
+ * SR_INVALID (not understood), SR_TIMEOUT (the command took more than 30 s), SR_AGAIN, SR_CLOSED.
+ * No error text shows any part of them. */
 int sr_credentials_load(const struct sr_credentials_source *source, struct sr_credentials *ret,
                         struct sr_err *err);
 
@@ -41,5 +45,8 @@ int sr_credentials_load(const struct sr_credentials_source *source, struct sr_cr
  * SessionToken or Token, and Expiration. SR_INVALID, SR_NOT_FOUND (no such section). */
 int sr_credentials_parse(const char *text, size_t size, const char *profile,
                          struct sr_credentials *ret, struct sr_err *err);
+/* Store @value, without surrounding white space, if @name is one of those above or of AWS's
+ * environment variables. False: it is too long, or cannot be part of an HTTP header. */
+bool sr_credentials_set(struct sr_credentials *ret, struct sr_bytes name, struct sr_bytes value);
 
 #endif

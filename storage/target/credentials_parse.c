@@ -79,8 +79,9 @@ static void keep_time(uint64_t *out_ms, struct sr_bytes value)
 }
 
 /* The names that files, commands, and the credential services of cloud machines use. */
-static bool take_field(struct sr_credentials *ret, struct sr_bytes name, struct sr_bytes value)
+bool sr_credentials_set(struct sr_credentials *ret, struct sr_bytes name, struct sr_bytes value)
 {
+    value = trim(value);
     if (is_name(name, "aws_access_key_id") || is_name(name, "AccessKeyId")) {
         return keep(ret->access_key, sizeof(ret->access_key), value);
     }
@@ -130,8 +131,8 @@ static int parse_lines(struct sr_bytes text, const char *profile, struct sr_cred
         if (ours) {
             size_t before = (size_t)(equals - line.data);
             found = true;
-            if (!take_field(ret, trim((struct sr_bytes){line.data, before}),
-                            trim((struct sr_bytes){equals + 1, line.size - before - 1}))) {
+            if (!sr_credentials_set(ret, trim((struct sr_bytes){line.data, before}),
+                                    (struct sr_bytes){equals + 1, line.size - before - 1})) {
                 return sr_err_set(err, SR_INVALID, "line %u has a value that cannot be", number);
             }
         }
@@ -153,7 +154,8 @@ static bool take_object(json_t *object, struct sr_credentials *ret, unsigned dep
         if (json_is_object(value)) {
             good = take_object(value, ret, depth + 1);
         } else if (json_is_string(value)) {
-            good = take_field(ret, sr_bytes_of(json_object_iter_key(at)), sr_json_utf8(value));
+            good =
+                sr_credentials_set(ret, sr_bytes_of(json_object_iter_key(at)), sr_json_utf8(value));
         }
     }
     return good;

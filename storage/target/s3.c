@@ -218,10 +218,6 @@ static void take_settings(struct sr_s3 *s3, const struct sr_target_config *confi
     s3->attempts = config->attempts == 0 ? ATTEMPTS : config->attempts;
     s3->parts_parallel = config->parts_parallel == 0 ? PARTS_PARALLEL : config->parts_parallel;
     s3->part_bytes = config->part_bytes == 0 ? PART_BYTES : (size_t)config->part_bytes;
-    s3->source = (struct sr_credentials_source){.file = s3->credentials_file,
-                                                .profile = s3->profile,
-                                                .command = s3->credentials_command,
-                                                .cancelled = &s3->base.cancelled};
     snprintf(s3->base.region, sizeof(s3->base.region), "%s", s3->region);
 }
 

@@ -31,7 +31,6 @@ struct sr_s3 {
     char prefix[SR_TARGET_NAME_MAX]; /* "" or ends with "/" */
     char origin[640];                /* "https://host:port", with the bucket if that is there */
     bool virtual_host;
-    struct sr_credentials_source source;
     struct sr_credentials *credentials; /* secret; empty before the first request */
     unsigned credentials_count;         /* how many different ones there have been */
     uint64_t credentials_ns;            /* when they were last asked for */

@@ -119,7 +119,13 @@ static void end_request(struct sr_s3_request *request, int status)
 static int load_credentials(struct sr_s3 *s3, struct sr_err *err)
 {
     struct sr_credentials *fresh = sr_secret_alloc(sizeof(*fresh));
-    int status = sr_credentials_load(&s3->source, fresh, err);
+    struct sr_credentials_source source = {.file = s3->credentials_file,
+                                           .profile = s3->profile,
+                                           .command = s3->credentials_command,
+                                           .region = s3->region,
+                                           .proxy = s3->proxy,
+                                           .cancelled = &s3->base.cancelled};
+    int status = sr_credentials_load(&source, fresh, err);
     s3->credentials_ns = sr_clock_monotonic_ns();
     if (status == SR_OK) {
         const struct sr_credentials *now = s3->credentials;

@@ -9,8 +9,8 @@
 #include "base/err.h"
 
 /* Size of the longest text that we need from an element, with the terminating 0. Keys have at most
- * 1,024 bytes. */
-#define SR_S3_TEXT_MAX 2048
+ * 1,024 bytes, and session tokens usually less than 4,096. */
+#define SR_S3_TEXT_MAX 8192
 
 /* Called at the end of each element, in the order of the document. @parent is the enclosing
  * element, "" for the outermost. @text is "" if the element contains others. Strings are valid

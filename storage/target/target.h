@@ -74,8 +74,8 @@ struct sr_target_config {
                            * http:// is taken for a loopback address only. */
     bool virtual_host;    /* https://BUCKET.HOST/KEY instead of https://HOST/BUCKET/KEY */
     /* Set at most one of the two. With neither, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
-     * AWS_SESSION_TOKEN come from the environment. Credentials are read again before they
-     * expire. */
+     * AWS_SESSION_TOKEN come from the environment, or else an AWS role is used. Credentials are
+     * read again before they expire. */
     const char *credentials_file;    /* as ~/.aws/credentials; only its owner may read it */
     const char *credentials_command; /* for /bin/sh; prints what AWS calls credential_process, or
                                       * what a credentials file holds */

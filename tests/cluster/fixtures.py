@@ -8,6 +8,7 @@ import pytest
 # gRPC for Python looks at its sockets while a call waits, and otherwise this often: a channel whose
 # calls all fail at once would take 5 s for each step of connecting anew. Read when it is loaded.
 os.environ.setdefault("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "20")
+os.environ["AWS_EC2_METADATA_DISABLED"] = "true"  # no test may use the role of the machine that runs it
 
 from cluster import STRONGROOM, STRONGROOMD, Cluster, wait_for  # noqa: E402
 

@@ -49,7 +49,7 @@ def start_tool(url, *arguments, environment=None, **settings):
                *map(str, arguments)]
     clean = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                            env={**clean, **(environment or {})})
+                            env={**clean, "AWS_EC2_METADATA_DISABLED": "true", **(environment or {})})
 
 
 def outcome_of(process, timeout=120):

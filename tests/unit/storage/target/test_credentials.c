@@ -106,7 +106,7 @@ static void test_refusals(void **state)
         "{\"AccessKeyId\": \"a\", \"SecretAccessKey\": \"SECRETWORD\"",
         "{\"AccessKeyId\": \"a\", \"SecretAccessKey\": \"SECRETWORD\"} more",
         "{\"AccessKeyId\": \"a\", \"SecretAccessKey\": {\"x\": \"SECRETWORD\"}}",
-        "{\"AccessKeyId\": \"a\", \"SecretAccessKey\": \"SECRETWORD\\n\"}",
+        "{\"AccessKeyId\": \"a\", \"SecretAccessKey\": \"SECRETWORD\\nmore\"}",
         "{\"AccessKeyId\": \"a\", \"SecretAccessKey\": \"SECRETWORD\\",
         "{\"AccessKeyId\" \"SECRETWORD\"}",
         "{",
@@ -197,10 +197,14 @@ static void test_environment(void **state)
     unsetenv("AWS_ACCESS_KEY_ID");
     unsetenv("AWS_SECRET_ACCESS_KEY");
     unsetenv("AWS_SESSION_TOKEN");
+    unsetenv("AWS_WEB_IDENTITY_TOKEN_FILE");
+    unsetenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+    unsetenv("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    setenv("AWS_EC2_METADATA_DISABLED", "true", 1);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_NOT_FOUND);
     setenv("AWS_ACCESS_KEY_ID", "k", 1);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_NOT_FOUND);
-    setenv("AWS_SECRET_ACCESS_KEY", "s", 1);
+    setenv("AWS_SECRET_ACCESS_KEY", " s\n", 1);
     setenv("AWS_SESSION_TOKEN", "t", 1);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_OK);
     assert_got("k", "s", "t");
