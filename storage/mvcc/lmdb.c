@@ -33,6 +33,9 @@
 #define MAP_BYTES_DEFAULT MAP_BYTES
 #endif
 
+_Static_assert(MDB_VERSION_MAJOR == 0 && MDB_VERSION_MINOR == 9,
+               "Strongroom needs LMDB 0.9: pages.h reads its file format");
+
 static _Thread_local const struct sr_keycodec *thread_codec;
 
 void sr_lmdb_enter(const struct sr_lmdb *lmdb)
@@ -270,7 +273,15 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
 static int check_pages(const struct sr_store_options *options, bool *ret_whole, struct sr_err *err)
 {
     char path[PATH_MAX];
+    int major = 0;
+    int minor = 0;
 
+    (void)mdb_version(&major, &minor, NULL);
+    if (major != MDB_VERSION_MAJOR || minor != MDB_VERSION_MINOR) {
+        return sr_err_set(err, SR_FORMAT,
+                          "LMDB %d.%d is not supported: its file format is not that of LMDB 0.9",
+                          major, minor);
+    }
     if (snprintf(path, PATH_MAX, "%s/data.mdb", options->dir) >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "path is too long");
     }

@@ -246,3 +246,14 @@ def test_arguments(one_node):
     assert result.returncode == 2 and "surplus" in result.stderr
     assert node.run_once("--version").stdout.startswith("strongroomd ")
     assert node.run_once("--nonsense").returncode == 2
+
+
+def test_another_version_of_lmdb(one_node, tmp_path):
+    node = one_node.nodes[0]
+    library = tmp_path / "lmdb-1.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-o", library, "-"], check=True, text=True,
+                   input="char *mdb_version(int *major, int *minor, int *patch) { *major = 1; *minor = 0; return 0; }")
+    node.environment = {"LD_PRELOAD": str(library)}
+    node.start()
+    assert node.wait_exit() != 0 and "LMDB 1.0 is not supported" in node.log()
+    assert not (node.data_dir / "state" / "data.mdb").exists()
