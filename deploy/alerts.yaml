@@ -188,21 +188,21 @@ groups:
           runbook_url: "docs/operations/alerts.md#strongroomlogcontradicted"
       # These three counters can rise before the first scrape after a start.
       - alert: StrongroomRollbackDetected
-        expr: (strongroom_set_backs_total > 0 and (increase(strongroom_set_backs_total[1h]) > 0 or on (job, instance) time() - strongroom_process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        expr: (strongroom_set_backs_total > 0 and (increase(strongroom_set_backs_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical}
         annotations:
           summary: A data directory was rolled back.
           description: "{{ $labels.member }} of {{ $labels.cluster }} started with less than it had acknowledged."
           runbook_url: "docs/operations/alerts.md#strongroomrollbackdetected"
       - alert: StrongroomRollbackCheckTimedOut
-        expr: (strongroom_rollback_check_timeouts_total > 0 and (increase(strongroom_rollback_check_timeouts_total[1h]) > 0 or on (job, instance) time() - strongroom_process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        expr: (strongroom_rollback_check_timeouts_total > 0 and (increase(strongroom_rollback_check_timeouts_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: warning}
         annotations:
           summary: A member started without hearing from all voters.
           description: "{{ $labels.member }} of {{ $labels.cluster }} skipped an unreachable voter. If its disk was rolled back, acknowledged writes can be lost."
           runbook_url: "docs/operations/alerts.md#strongroomrollbackchecktimedout"
       - alert: StrongroomRollbackCheckConflict
-        expr: (strongroom_rollback_check_conflicts_total > 0 and (increase(strongroom_rollback_check_conflicts_total[1h]) > 0 or on (job, instance) time() - strongroom_process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
+        expr: (strongroom_rollback_check_conflicts_total > 0 and (increase(strongroom_rollback_check_conflicts_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: warning}
         annotations:
           summary: A skipped voter returned with entries that the cluster discards.
@@ -278,24 +278,24 @@ groups:
           description: "{{ $labels.member }} of {{ $labels.cluster }} has not checked all of its data for a week, or never."
           runbook_url: "docs/operations/alerts.md#strongroomscruboverdue"
       - alert: StrongroomCertificateEnds
-        expr: strongroom_certificate_days_left{certificate!="crl"} * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 30
+        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 30 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: warning}
         annotations:
-          summary: A certificate expires within 30 days.
-          description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days."
+          summary: A certificate is due for renewal.
+          description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomcertificateends"
       - alert: StrongroomCertificateEndsNow
-        expr: strongroom_certificate_days_left{certificate!="crl"} * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 7
+        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate!="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 8, 7 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical}
         annotations:
-          summary: A certificate expires within 7 days.
-          description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} ends in {{ $value }} days."
+          summary: A certificate is about to expire.
+          description: "The {{ $labels.certificate }} certificate of the {{ $labels.port }} port of {{ $labels.member }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomcertificateendsnow"
       - alert: StrongroomRevocationListEnds
-        expr: strongroom_certificate_days_left{certificate="crl"} * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 2
+        expr: (strongroom_certificate_expiration_timestamp_seconds{certificate="crl"} - time() < clamp_max(strongroom_certificate_lifetime_seconds / 4, 2 * 86400)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: critical}
         annotations:
-          summary: A revocation list expires within 2 days.
+          summary: A revocation list is about to expire.
           description: "{{ $labels.member }} of {{ $labels.cluster }} needs a new list for its {{ $labels.port }} port."
           runbook_url: "docs/operations/alerts.md#strongroomrevocationlistends"
       - alert: StrongroomCertificateCheckFailed
@@ -376,7 +376,7 @@ groups:
           description: "{{ $labels.member }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its disk left."
           runbook_url: "docs/operations/alerts.md#strongroomdiskfilling"
       - alert: StrongroomDescriptorsShort
-        expr: strongroom_process_open_fds / strongroom_process_max_fds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.9
+        expr: process_open_fds / process_max_fds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -3,8 +3,9 @@
 local source = { type: 'prometheus', uid: '${datasource}' };
 local info = 'strongroom_node_info{cluster="$cluster"}';
 local each(expr) = '%s * on (job, instance) group_left (member) %s' % [expr, info];
-local gauge(name) = each('strongroom_' + name);
-local rate(name) = each('rate(strongroom_%s[$__rate_interval])' % name);
+local full(name) = if std.startsWith(name, 'process_') then name else 'strongroom_' + name;
+local gauge(name) = each(full(name));
+local rate(name) = each('rate(%s[$__rate_interval])' % full(name));
 local p99(name) = 'histogram_quantile(0.99, sum by (member, le) (%s))' % rate(name + '_seconds_bucket');
 local ofLeader(name) = 'strongroom_%s and on (job, instance) (%s == 1)' % [name, gauge('is_leader')];
 
@@ -30,7 +31,7 @@ local stats = [
   stat('Alarms', 'none', 'sum(max by (alarm) (%s))' % gauge('cluster_alarms'), 'green', 1, 'red'),
   stat('Since the last snapshot', 's', 'max(%s)' % ofLeader('offsite_age_seconds{kind="snapshot"}'), 'green', 36000, 'red'),
   stat('Since a proven restore', 's', 'time() - min(%s)' % ofLeader('offsite_last_proven_restore_timestamp_seconds'), 'green', 86400, 'red'),
-  stat('Certificates: days left', 'none', 'min(%s)' % gauge('certificate_days_left'), 'red', 30, 'green'),
+  stat('Certificates: days left', 'none', '(min(%s) - time()) / 86400' % gauge('certificate_expiration_timestamp_seconds'), 'red', 0.25, 'green'),
 ];
 local plots = [
   plot('Puts', 'ops', rate('puts_total')),

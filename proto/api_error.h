@@ -140,6 +140,7 @@ enum sr_grpc_code {
       "etcdserver: permission is not granted to the role")                                         \
     X(AUTH_NOT_ENABLED, FAILED_PRECONDITION, "etcdserver: authentication is not enabled")          \
     X(INVALID_TOKEN, UNAUTHENTICATED, "etcdserver: invalid auth token")                            \
+    X(LOGINS_BUSY, UNAVAILABLE, "strongroom: too many passwords wait to be checked: try again")    \
     X(AUTH_PENDING, UNAVAILABLE,                                                                   \
       "strongroom: this node has login.required, and the leader has not enabled authentication "   \
       "yet: try again")                                                                            \

@@ -209,7 +209,7 @@
  * refused as unknown. */
 #define SR_REMOVED_MAX 4096
 /* Two kinds for each member. */
-#define SR_ALARMS_MAX (2 * SR_MEMBERS_MAX)
+#define SR_ALARMS_MAX (2 * (SR_MEMBERS_MAX + 1)) /* member 0 is the cluster */
 /* SHA-256 of a token that claims a place in the cluster. */
 #define SR_TOKEN_HASH_BYTES 32
 
@@ -234,6 +234,8 @@
 #define SR_FAILED_LOGINS_MAX 1024
 /* Passwords that wait to be hashed or checked, on all client loops. Beyond, logins are refused. */
 #define SR_PASSWORDS_WAITING_MAX 256
+/* Wrong passwords that a node recognizes, so that their repeats do not count toward a lockout. */
+#define SR_WRONG_PASSWORDS_MAX 1024
 /* A longer password is refused: hashing it would take others' time. */
 #define SR_PASSWORD_BYTES_MAX 1024
 /* Users whose last good login a client loop remembers. */

@@ -107,7 +107,9 @@ static void add_certificate(struct evidence *evidence, json_t *rows, const char 
     evidence_row(rows, "{so so so s[o] so}", "subject", evidence_text(certificate->subject),
                  "issuer", evidence_text(certificate->issuer), "ends", evidence_time(end_ms),
                  "used", evidence_text(use), "sha256", evidence_text(certificate->sha256));
-    if (end_ms < evidence->now_ms + CERTIFICATE_DAYS_MIN * EVIDENCE_DAY_MS) {
+    uint64_t quarter_ms = (uint64_t)(certificate->not_after - certificate->not_before) * 250;
+    if (end_ms < evidence->now_ms + CERTIFICATE_DAYS_MIN * EVIDENCE_DAY_MS &&
+        end_ms < evidence->now_ms + quarter_ms) {
         evidence_say(evidence, EVIDENCE_ATTENTION, "The certificate %s has less than %d days left.",
                      certificate->subject, CERTIFICATE_DAYS_MIN);
     }

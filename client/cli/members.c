@@ -235,7 +235,7 @@ void members_print_summary(const Members *members)
         const Strongroom__V1__Alarm *alarm = members->alarms[i];
         const Member *member = members_by_id(members, alarm->member_id);
         printf("alarm             %s: %s (%" PRIx64 "), index %" PRIu64 "\n",
-               sr_alarm_name(alarm->alarm), member == NULL ? "(removed)" : member_name(member),
+               sr_alarm_name(alarm->alarm), member == NULL ? "all members" : member_name(member),
                alarm->member_id, alarm->index);
     }
     const Member *answered =

@@ -2,6 +2,7 @@
  *
  * The metrics about the client port: connections, calls by method, and logins.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "node/admin/exposition.h"
@@ -56,6 +57,44 @@ static void put_codes(const struct sr_rpc_method_metrics *method, const char *pa
     }
 }
 
+/* Adds the labels of go-grpc-prometheus for @path, which is "/SERVICE/METHOD". */
+static void add_grpc_labels(struct sr_buf *labels, const char *path, bool is_stream)
+{
+    const char *method = strrchr(path, '/');
+    char service[64];
+    (void)snprintf(service, sizeof(service), "%.*s", (int)(method - path - 1), path + 1);
+    sr_labels_add(labels, "grpc_service", service);
+    sr_labels_add(labels, "grpc_method", method + 1);
+    sr_labels_add(labels, "grpc_type", is_stream ? "bidi_stream" : "unary");
+}
+
+/* One of the two families that etcd's alerts and dashboard read: by code, or else their sum. */
+static void put_grpc_server(const struct sr_rpc_metrics *metrics, const char *name, bool by_code,
+                            struct sr_buf *page)
+{
+    for (size_t i = 0; i < SR_RPC_METHODS_MAX; i++) {
+        const struct sr_rpc_method_metrics *method = &metrics->methods[i];
+        const char *path = atomic_load_explicit(&method->path, memory_order_acquire);
+        uint64_t streams = sr_counter_read(&method->streams_started);
+        uint64_t sum = 0;
+        for (size_t code = 0; path != NULL && *path == '/' && code < SR_RPC_CODES; code++) {
+            uint64_t count = sr_counter_read(&method->by_code[code]);
+            sum += count;
+            if (by_code ? count == 0 && code != SR_GRPC_OK : code + 1 < SR_RPC_CODES) {
+                continue;
+            }
+            struct sr_buf labels = {0};
+            add_grpc_labels(&labels, path, streams > 0);
+            if (by_code) {
+                sr_labels_add(&labels, "grpc_code", code_names[code]);
+            }
+            count = by_code ? count : streams > 0 ? streams : sum;
+            sr_exposition_integer(page, name, (const char *)labels.data, (long long)count);
+            sr_buf_close(&labels);
+        }
+    }
+}
+
 static const struct sr_family method_families[] = {
     SR_FAMILY(HISTOGRAM, struct sr_rpc_method_metrics, duration, "grpc_call_duration_seconds",
               "From the whole request to the answer."),
@@ -103,6 +142,12 @@ void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page)
     struct sr_series series = {.object = metrics, .labels = ""};
     sr_exposition_families(page, rpc_families, COUNT(rpc_families), &series, 1);
     put_methods(metrics, page);
+    sr_exposition_header(page, "grpc_server_started_total",
+                         "Streams started, and unary calls answered.", SR_FAMILY_COUNTER);
+    put_grpc_server(metrics, "grpc_server_started_total", false, page);
+    sr_exposition_header(page, "grpc_server_handled_total", "Calls answered, by method and code.",
+                         SR_FAMILY_COUNTER);
+    put_grpc_server(metrics, "grpc_server_handled_total", true, page);
     /* It is there from the start, unlike a code of a method: so the first guesses show in a rate.
      */
     const struct sr_rpc_method_metrics *login =

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/json.h"
-#include "node/admin/etcd_metrics.h"
 #include "node/admin/exposition.h"
 #include "node/admin/members_view.h"
 #include "node/admin/metrics_page.h"
@@ -71,7 +70,6 @@ static void make_probe(const struct sr_admin_options *node, struct sr_rpc_page *
 static void make_metrics(const struct sr_admin_options *node, struct sr_rpc_page *page)
 {
     sr_metrics_page(node, &page->body);
-    sr_etcd_metrics(node, &page->body);
 }
 
 bool sr_client_page(const struct sr_admin_options *node, struct sr_rpc_page *page)

@@ -16,7 +16,9 @@
 /* etcd's names are whole. */
 static const char *prefix_of(const char *name)
 {
-    return strncmp(name, "etcd_", 5) == 0 ? "" : "strongroom_";
+    bool is_standard = strncmp(name, "etcd_", 5) == 0 || strncmp(name, "process_", 8) == 0 ||
+                       strncmp(name, "grpc_server_", 12) == 0;
+    return is_standard ? "" : "strongroom_";
 }
 
 static void put_text(struct sr_buf *page, const char *format, ...)

@@ -16,7 +16,7 @@
 enum sr_family_kind { SR_FAMILY_COUNTER, SR_FAMILY_GAUGE, SR_FAMILY_HISTOGRAM };
 
 struct sr_family {
-    const char *name; /* without "strongroom_", unless it begins with "etcd_" */
+    const char *name; /* without "strongroom_", which etcd_, process_, grpc_server_ names lack */
     const char *help;
     enum sr_family_kind kind;
     size_t offset; /* of the struct sr_counter, sr_gauge or sr_histogram */

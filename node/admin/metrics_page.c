@@ -13,6 +13,7 @@
 #include "base/checked_clock.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/admin/etcd_metrics.h"
 #include "node/admin/exposition.h"
 #include "node/admin/members_page.h"
 #include "proto/limits.h"
@@ -66,6 +67,23 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
                          SR_FAMILY_COUNTER, (long long)sr_log_dropped());
 }
 
+static void put_validity(struct sr_buf *page, const char *name,
+                         const struct sr_certificate_end *ends, size_t count, bool is_lifetime)
+{
+    sr_exposition_header(page, name,
+                         is_lifetime ? "Period of validity of a certificate or revocation list."
+                                     : "When a certificate or revocation list expires, since 1970.",
+                         SR_FAMILY_GAUGE);
+    for (size_t i = 0; i < count; i++) {
+        struct sr_buf labels = {0};
+        sr_labels_add(&labels, "port", ends[i].port);
+        sr_labels_add(&labels, "certificate", ends[i].kind);
+        sr_exposition_integer(page, name, (const char *)labels.data,
+                              is_lifetime ? ends[i].lifetime_s : ends[i].expires_s);
+        sr_buf_close(&labels);
+    }
+}
+
 static void put_certificates(const struct sr_admin_options *node, struct sr_buf *page)
 {
     struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
@@ -74,17 +92,8 @@ static void put_certificates(const struct sr_admin_options *node, struct sr_buf 
         sr_exposition_single(page, "certificate_check_failed",
                              "1 while new TLS files are rejected, or those in use fail a check.",
                              SR_FAMILY_GAUGE, sr_certificates_are_failing(node->certificates));
-        sr_exposition_header(page, "certificate_days_left",
-                             "Days until a certificate of this node ends; negative: since it has.",
-                             SR_FAMILY_GAUGE);
-    }
-    for (size_t i = 0; i < count; i++) {
-        struct sr_buf labels = {0};
-        sr_labels_add(&labels, "port", ends[i].port);
-        sr_labels_add(&labels, "certificate", ends[i].kind);
-        sr_exposition_integer(page, "certificate_days_left", (const char *)labels.data,
-                              ends[i].days);
-        sr_buf_close(&labels);
+        put_validity(page, "certificate_expiration_timestamp_seconds", ends, count, false);
+        put_validity(page, "certificate_lifetime_seconds", ends, count, true);
     }
 }
 
@@ -317,6 +326,14 @@ static const struct sr_family peer_families[] = {
     PEER(HISTOGRAM, round_trip, "peer_round_trip_seconds", "Round trip to this member."),
 };
 
+static const struct sr_family etcd_peer_families[] = {
+    PEER(COUNTER, sent_bytes, "etcd_network_peer_sent_bytes_total", "Bytes sent to this member."),
+    PEER(COUNTER, received_bytes, "etcd_network_peer_received_bytes_total",
+         "Bytes received from this member."),
+    PEER(HISTOGRAM, round_trip, "etcd_network_peer_round_trip_time_seconds",
+         "Round trip to this member."),
+};
+
 static void put_peers(const struct sr_admin_options *node, struct sr_buf *page)
 {
     const struct sr_peers *links = sr_consensus_peers(node->consensus);
@@ -329,6 +346,11 @@ static void put_peers(const struct sr_admin_options *node, struct sr_buf *page)
         series[i] = (struct sr_series){peers[i], (const char *)labels[i].data};
     }
     sr_exposition_families(page, peer_families, COUNT(peer_families), series, count);
+    for (size_t i = 0; i < count; i++) {
+        sr_labels_add(&labels[i], "To", peers[i]->name); /* etcd's alerts group by it */
+        series[i].labels = (const char *)labels[i].data;
+    }
+    sr_exposition_families(page, etcd_peer_families, COUNT(etcd_peer_families), series, count);
     sr_peers_metrics_done(links);
     for (size_t i = 0; i < count; i++) {
         sr_buf_close(&labels[i]);
@@ -353,4 +375,5 @@ void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page)
     sr_key_metrics(node, page);
     sr_client_metrics(node, page);
     sr_process_metrics(page);
+    sr_etcd_metrics(node, page);
 }

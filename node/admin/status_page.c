@@ -133,6 +133,7 @@ static void put_certificates(struct sr_json *json, const struct sr_certificates 
         sr_json_text(json, "port", ends[i].port);
         sr_json_text(json, "certificate", ends[i].kind);
         sr_json_integer(json, "days_left", ends[i].days);
+        sr_json_bool(json, "needs_renewal", ends[i].needs_renewal);
         sr_json_end(json, '}');
     }
     sr_json_end(json, ']');

@@ -209,6 +209,7 @@ struct sr_rpc_handler sr_service_handler(struct sr_service *service)
     return (struct sr_rpc_handler){.on_call = on_call,
                                    .on_ahead = service_expect_subject,
                                    .is_stream = is_stream,
+                                   .on_silent = service_stream_leader_error,
                                    .on_message = on_message,
                                    .on_half_close = on_half_close,
                                    .on_drain = on_drain,

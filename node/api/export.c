@@ -10,6 +10,7 @@
 #include "node/api/auth.h"
 #include "node/api/job.h"
 #include "node/api/method.h"
+#include "proto/gateway.h"
 
 /* As large as etcd's. */
 #define BLOB_BYTES_MAX  ((size_t)32 * 1024)
@@ -92,6 +93,7 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
         return 0;
     }
     Etcdserverpb__SnapshotResponse response = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
+    response.version = service_unconst(SR_ETCD_VERSION);
     response.remaining_bytes = export->left - size;
     response.blob = (ProtobufCBinaryData){size, export->ready.data};
     size_t packed = etcdserverpb__snapshot_response__get_packed_size(&response);

@@ -287,6 +287,10 @@ void service_stream_cancel(struct sr_service *service, struct service_stream *st
 /* End all streams with @error; those that serve always, only with SR_API_STOPPED. */
 void service_streams_fail_all(struct sr_service *service, enum sr_api_error error);
 void service_streams_tick(struct sr_service *service, uint64_t now_ns);
+/* SR_API_NO_LEADER if the stream @call requires a leader, and began without one or has had none for
+ * three seconds. @arg is the service. */
+enum sr_api_error service_stream_leader_error(void *arg, const struct sr_call *call,
+                                              uint64_t now_ns);
 void service_streams_turn(struct sr_service *service);
 
 /* export.c: etcd's Maintenance/Snapshot */

@@ -61,6 +61,21 @@ void service_change_refuse(struct sr_service *service, struct sr_call *call,
     service_read_ask(service, pending);
 }
 
+#define ETCD_SERVICE "/etcdserverpb."
+
+/* etcd's error for a change that would cost the quorum. Its clients compare the text. */
+static enum sr_api_error etcd_quorum_error(const Strongroom__ClusterRecord *record,
+                                           const struct sr_member_progress *progress, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const Strongroom__MemberRecord *member = service_record_find(record, progress[i].id);
+        if (!progress[i].up && member != NULL && member->n_client_urls > 0) {
+            return SR_API_UNHEALTHY; /* a member that has started is down */
+        }
+    }
+    return SR_API_NOT_ENOUGH_STARTED;
+}
+
 bool service_change_judge(struct sr_service *service, struct sr_call *call,
                           const Strongroom__ClusterRecord *record, enum sr_rule_action action,
                           uint64_t target, const char *target_zone, bool forced)
@@ -98,7 +113,9 @@ bool service_change_judge(struct sr_service *service, struct sr_call *call,
     sr_log(SR_LOG_WARN, "audit", forced ? "rule overridden" : "change refused",
            "actor=\"%s\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"", call->actor,
            sr_rule_action_name(action), target, sr_rule_name(rule), sentence);
-    if (!forced) {
+    if (rule == SR_RULE_QUORUM && strncmp(call->path, ETCD_SERVICE, strlen(ETCD_SERVICE)) == 0) {
+        sr_call_fail_api(call, etcd_quorum_error(record, progress, count));
+    } else if (!forced) {
         char text[SR_RULE_TEXT_MAX + 32];
         (void)snprintf(text, sizeof(text), "strongroom: %s", sentence);
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);

@@ -63,6 +63,7 @@ struct service_pending {
     uint64_t sequence;
     struct sr_call *call; /* NULL: unused */
     bool is_answered;     /* it waits for no answer: only a faulty member sends one now */
+    bool is_anonymous;    /* proposed while authentication was off on this node */
     uint64_t expires_ns;
     uint64_t move_to;             /* SERVICE_MOVE: the member that is to lead */
     struct service_change change; /* SERVICE_CHANGE */
@@ -93,9 +94,8 @@ struct service_pending {
 struct service_stream {
     const struct service_stream_kind *kind;
     struct sr_call *call;
-    struct sr_list all;     /* in service.streams */
-    struct sr_list turns;   /* in service.turns, if kind->turn is set */
-    uint64_t leaderless_ns; /* since when there is no leader; 0: there is one */
+    struct sr_list all;   /* in service.streams */
+    struct sr_list turns; /* in service.turns, if kind->turn is set */
 };
 
 struct service_stream_kind {
@@ -147,6 +147,7 @@ struct sr_service {
     struct sr_list ranges;   /* RangeStreams whose clients take more */
     struct sr_list moves;    /* all SERVICE_MOVE */
     struct sr_list settling; /* all SERVICE_CHANGE that were applied and are not settled yet */
+    uint64_t leaderless_ns;  /* since when no tick has seen a leader; 0: the last one did */
     bool is_learner;         /* this node, at the last tick */
     struct sr_list streams;  /* all struct service_stream */
     struct sr_list turns;    /* those with a turn */

@@ -62,21 +62,23 @@ void service_streams_fail_all(struct sr_service *service, enum sr_api_error erro
     }
 }
 
-/* Whether @stream has been without a leader for too long. */
-static bool lacks_leader(struct service_stream *stream, bool has_leader, uint64_t now_ns)
+enum sr_api_error service_stream_leader_error(void *arg, const struct sr_call *call,
+                                              uint64_t now_ns)
 {
-    if (has_leader || !stream->call->has_leader) {
-        stream->leaderless_ns = 0;
-        return false;
-    }
-    stream->leaderless_ns = stream->leaderless_ns == 0 ? now_ns : stream->leaderless_ns;
-    return now_ns - stream->leaderless_ns > LEADERLESS_NS;
+    uint64_t since_ns = ((const struct sr_service *)arg)->leaderless_ns;
+    return call->has_leader && since_ns != 0 &&
+                   (call->started_ns > since_ns || now_ns > since_ns + LEADERLESS_NS)
+               ? SR_API_NO_LEADER
+               : SR_API_NONE;
 }
 
 void service_streams_tick(struct sr_service *service, uint64_t now_ns)
 {
     struct sr_consensus_info info;
     sr_consensus_info(service->context->consensus, &info);
+    if (info.leader != 0 || service->leaderless_ns == 0) {
+        service->leaderless_ns = info.leader != 0 ? 0 : now_ns;
+    }
     if (service_is_quarantined(service)) {
         service_streams_fail_all(service, SR_API_QUARANTINED);
     }
@@ -84,7 +86,7 @@ void service_streams_tick(struct sr_service *service, uint64_t now_ns)
     for (struct sr_list *at = service->streams.next; at != &service->streams; at = next) {
         next = at->next;
         struct service_stream *stream = sr_container(at, struct service_stream, all);
-        if (lacks_leader(stream, info.leader != 0, now_ns)) {
+        if (service_stream_leader_error(service, stream->call, now_ns) != SR_API_NONE) {
             service_stream_fail(service, stream, SR_API_NO_LEADER);
         } else if (stream->kind->tick != NULL) {
             stream->kind->tick(service, stream, now_ns);

@@ -54,6 +54,21 @@ static int64_t days_until(int64_t end_s)
     return left_s >= 0 ? left_s / DAY_S : -((-left_s + DAY_S - 1) / DAY_S);
 }
 
+/* Automatic renewal usually comes with a third of the lifetime left. */
+static struct sr_certificate_end describe_end(const char *port, const char *kind,
+                                              struct sr_tls_validity validity, int64_t warning_days)
+{
+    int64_t lifetime_s = validity.end - validity.start;
+    int64_t left_s = validity.end - now_s();
+    return (struct sr_certificate_end){
+        port,
+        kind,
+        days_until(validity.end),
+        validity.end,
+        lifetime_s,
+        left_s < 0 || (left_s < warning_days * DAY_S && left_s < lifetime_s / 4)};
+}
+
 size_t sr_certificates_ends(const struct sr_certificates *certificates,
                             struct sr_certificate_end out[SR_CERTIFICATE_ENDS_MAX])
 {
@@ -66,10 +81,10 @@ size_t sr_certificates_ends(const struct sr_certificates *certificates,
         struct sr_tls_ends ends = sr_tls_bundle_ends(bundle);
         sr_tls_bundle_free(bundle);
         const char *name = sr_port_name(i);
-        out[count++] = (struct sr_certificate_end){name, "own", days_until(ends.own)};
-        out[count++] = (struct sr_certificate_end){name, "ca", days_until(ends.ca)};
-        if (ends.crl != INT64_MAX) {
-            out[count++] = (struct sr_certificate_end){name, "crl", days_until(ends.crl)};
+        out[count++] = describe_end(name, "own", ends.own, WARNING_DAYS);
+        out[count++] = describe_end(name, "ca", ends.ca, WARNING_DAYS);
+        if (ends.crl.end != INT64_MAX) {
+            out[count++] = describe_end(name, "crl", ends.crl, LIST_WARNING_DAYS);
         }
     }
     return count;
@@ -82,7 +97,7 @@ bool sr_certificate_warning(const struct sr_certificate_end *end,
     const char *which = is_list                        ? "revocation list"
                         : strcmp(end->kind, "ca") == 0 ? "CA certificate"
                                                        : "certificate";
-    if (end->days >= (is_list ? LIST_WARNING_DAYS : WARNING_DAYS)) {
+    if (!end->needs_renewal) {
         return false;
     }
     if (end->days < 0) {
@@ -140,7 +155,7 @@ static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
     if (changed) {
         certificates->warned_day = 0;
         sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
-               sr_port_name(which), days_until(sr_tls_bundle_ends(bundle).own));
+               sr_port_name(which), days_until(sr_tls_bundle_ends(bundle).own.end));
     }
     if (changed && certificates->owner.on_taken != NULL) {
         certificates->owner.on_taken(certificates->owner.arg, which, bundle);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Watches the certificates of all ports. When their files change, the ports load them again. When
- * one ends in less than 30 days, the log warns once a day. A thread of its own looks at the files
+ * one needs renewal, the log warns once a day. A thread of its own looks at the files
  * every few seconds.
  */
 #ifndef SR_NODE_NET_CERTIFICATES_H
@@ -56,15 +56,19 @@ bool sr_certificates_are_failing(const struct sr_certificates *certificates);
 
 struct sr_certificate_end {
     const char *port;
-    const char *kind; /* "own", "ca", "crl" */
-    int64_t days;     /* whole days that are left; negative: it has ended */
+    const char *kind;  /* "own", "ca", "crl" */
+    int64_t days;      /* whole days that are left; negative: it has expired */
+    int64_t expires_s; /* since 1970 UTC */
+    int64_t lifetime_s;
+    bool needs_renewal; /* less than 30 days (a list: 2) and less than a quarter of its lifetime is
+                           left */
 };
 /* When the certificates end: two entries for each port, and one for its revocation lists. Returns
  * how many. Any thread. */
 size_t sr_certificates_ends(const struct sr_certificates *certificates,
                             struct sr_certificate_end out[SR_CERTIFICATE_ENDS_MAX]);
 /* Writes "the certificate of the client port ends in 12 days". False when there is nothing to warn
- * about: it ends in 30 days or later. */
+ * about: it needs no renewal yet. */
 #define SR_CERTIFICATE_WARNING_BYTES 96
 bool sr_certificate_warning(const struct sr_certificate_end *end,
                             char out[SR_CERTIFICATE_WARNING_BYTES]);

@@ -58,11 +58,15 @@ bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle);
 bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_bytes *chain,
                           size_t count);
 
-/* Seconds since 1970 UTC. */
+/* A period of validity, in seconds since 1970 UTC. */
+struct sr_tls_validity {
+    int64_t start;
+    int64_t end;
+};
 struct sr_tls_ends {
-    int64_t own; /* the first end in the chain that we show */
-    int64_t ca;  /* the end of the CA that issued it, or the last end when none in the file did */
-    int64_t crl; /* when the first revocation list expires; INT64_MAX: never */
+    struct sr_tls_validity own; /* of the certificate in our chain that expires first */
+    struct sr_tls_validity ca;  /* of the CA that issued it, or else of the one that expires last */
+    struct sr_tls_validity crl; /* of the revocation list that expires first; end INT64_MAX: none */
 };
 struct sr_tls_ends sr_tls_bundle_ends(const struct sr_tls_bundle *bundle);
 /* Fill @ret, but for name and address. @arena has no limit, and owns what @ret points to. */

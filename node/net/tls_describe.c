@@ -65,6 +65,7 @@ describe_certificates(struct writer *writer, STACK_OF(X509) * all, size_t *ret_c
         to->issuer = name_text(writer, X509_get_issuer_name(from));
         to->serial = number_text(writer, X509_get0_serialNumber(from));
         to->sha256 = digest_text(writer, digest);
+        to->not_before = sr_tls_seconds(X509_get0_notBefore(from));
         to->not_after = sr_tls_seconds(X509_get0_notAfter(from));
     }
     *ret_count = (size_t)sk_X509_num(all);

@@ -13,48 +13,52 @@ int64_t sr_tls_seconds(const ASN1_TIME *time)
     return time != NULL && ASN1_TIME_to_tm(time, &parts) == 1 ? (int64_t)timegm(&parts) : 0;
 }
 
-static int64_t end_of(const X509 *certificate)
+static struct sr_tls_validity validity_of(const X509 *certificate)
 {
-    return sr_tls_seconds(X509_get0_notAfter(certificate));
+    return (struct sr_tls_validity){sr_tls_seconds(X509_get0_notBefore(certificate)),
+                                    sr_tls_seconds(X509_get0_notAfter(certificate))};
 }
 
-static int64_t first_end(const STACK_OF(X509) * chain)
+static struct sr_tls_validity first_end(const STACK_OF(X509) * chain)
 {
-    int64_t end = INT64_MAX;
+    struct sr_tls_validity first = {.end = INT64_MAX};
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        int64_t one = end_of(sk_X509_value(chain, i));
-        end = one < end ? one : end;
+        struct sr_tls_validity one = validity_of(sk_X509_value(chain, i));
+        first = one.end < first.end ? one : first;
     }
-    return end;
+    return first;
 }
 
 /* While a new CA replaces an old one, the file has both. The one that issued @chain counts. */
-static int64_t issuer_end(STACK_OF(X509) * cas, STACK_OF(X509) * chain)
+static struct sr_tls_validity issuer_end(STACK_OF(X509) * cas, STACK_OF(X509) * chain)
 {
-    int64_t last = 0;
-    int64_t issuer = 0;
+    struct sr_tls_validity last = {0};
+    struct sr_tls_validity issuer = {0};
     for (int i = 0; i < sk_X509_num(cas); i++) {
         X509 *ca = sk_X509_value(cas, i);
-        int64_t end = end_of(ca);
-        last = end > last ? end : last;
+        struct sr_tls_validity one = validity_of(ca);
+        last = one.end > last.end ? one : last;
         for (int k = 0; k < sk_X509_num(chain); k++) {
-            if (X509_check_issued(ca, sk_X509_value(chain, k)) == X509_V_OK && end > issuer) {
-                issuer = end;
+            if (X509_check_issued(ca, sk_X509_value(chain, k)) == X509_V_OK &&
+                one.end > issuer.end) {
+                issuer = one;
             }
         }
     }
-    return issuer != 0 ? issuer : last;
+    return issuer.end != 0 ? issuer : last;
 }
 
 struct sr_tls_ends sr_tls_bundle_ends(const struct sr_tls_bundle *bundle)
 {
     struct sr_tls_ends ends = {.own = first_end(bundle->chain),
                                .ca = issuer_end(bundle->cas, bundle->chain),
-                               .crl = INT64_MAX};
+                               .crl.end = INT64_MAX};
     for (int i = 0; i < sk_X509_CRL_num(bundle->lists); i++) {
-        const ASN1_TIME *end = X509_CRL_get0_nextUpdate(sk_X509_CRL_value(bundle->lists, i));
-        if (end != NULL && sr_tls_seconds(end) < ends.crl) {
-            ends.crl = sr_tls_seconds(end);
+        const X509_CRL *list = sk_X509_CRL_value(bundle->lists, i);
+        const ASN1_TIME *end = X509_CRL_get0_nextUpdate(list);
+        if (end != NULL && sr_tls_seconds(end) < ends.crl.end) {
+            ends.crl = (struct sr_tls_validity){sr_tls_seconds(X509_CRL_get0_lastUpdate(list)),
+                                                sr_tls_seconds(end)};
         }
     }
     return ends;

@@ -247,6 +247,15 @@ static bool is_answer_too_slow(const struct rpc_call *call, uint64_t now_ns)
            is_slower(call->reply_offset, now_ns - call->began_ns, PRESSED_GRACE_NS, rate);
 }
 
+static enum sr_api_error error_of_silent_stream(const struct rpc_call *call, uint64_t now_ns)
+{
+    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
+    bool is_silent = call->is_stream && call->state == RPC_CALL_BODY;
+    return is_silent && handler->on_silent != NULL
+               ? handler->on_silent(handler->arg, &call->call, now_ns)
+               : SR_API_NONE;
+}
+
 void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
 {
     const char *address = sr_stream_peer_address(connection->stream);
@@ -262,7 +271,10 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
     struct rpc_call *next = NULL;
     for (struct rpc_call *call = connection->first_call; call != NULL; call = next) {
         next = call->next;
-        if (is_body_too_slow(call, now_ns) || rpc_stream_is_late(call, now_ns)) {
+        enum sr_api_error error = error_of_silent_stream(call, now_ns);
+        if (error != SR_API_NONE) {
+            rpc_call_refuse(call, sr_api_error_code(error), sr_api_error_text(error));
+        } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_late(call, now_ns)) {
             sr_count(&metrics_of(call)->too_slow, 1);
             rpc_call_refuse(call, SR_GRPC_UNAVAILABLE,
                             "strongroom: the request came too slowly: it had no effect");

@@ -40,6 +40,7 @@ struct sr_call {
     uint64_t started_ns;  /* monotonic */
     uint64_t deadline_ns; /* monotonic; UINT64_MAX when the client set none */
     bool has_leader;      /* metadata hasleader: true */
+    bool has_api_3_6;     /* metadata client-api-version: 3.6 or later */
     bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits, or a UUID */
     bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
     uint8_t request_id[16];
@@ -82,7 +83,10 @@ static inline void sr_call_fail(struct sr_call *call, enum sr_grpc_code code, co
 
 static inline void sr_call_fail_api(struct sr_call *call, enum sr_api_error error)
 {
-    sr_call_fail(call, sr_api_error_code(error), sr_api_error_text(error));
+    /* etcd's Go client tries another endpoint only for the code that its own release returns. */
+    bool has_new_code = error == SR_API_NOT_FOR_LEARNER && call->has_api_3_6;
+    sr_call_fail(call, has_new_code ? SR_GRPC_FAILED_PRECONDITION : sr_api_error_code(error),
+                 sr_api_error_text(error));
 }
 
 /* ---- Meanwhile ---- */

@@ -313,6 +313,8 @@ void rpc_acceptor_close(struct rpc_acceptor *acceptor); /* on loop 0, or when it
 
 /* ---- metrics.c ---- */
 
+/* Count the start of a call to the known streaming method @path. */
+void rpc_metrics_start_stream(struct sr_rpc_metrics *metrics, const char *path);
 /* Count an answered call. @known: the service knows the method, so the method gets its own row. */
 void rpc_metrics_record(struct sr_rpc_metrics *metrics, const struct sr_call *call,
                         enum sr_grpc_code code, bool known);

@@ -51,6 +51,11 @@ static struct sr_rpc_method_metrics *method_of(struct sr_rpc_metrics *metrics, c
     return &metrics->methods[0];
 }
 
+void rpc_metrics_start_stream(struct sr_rpc_metrics *metrics, const char *path)
+{
+    sr_count(&method_of(metrics, path, true)->streams_started, 1);
+}
+
 void rpc_metrics_record(struct sr_rpc_metrics *metrics, const struct sr_call *call,
                         enum sr_grpc_code code, bool known)
 {

@@ -48,6 +48,9 @@ static void headers_complete(struct rpc_call *call)
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
     call->is_stream =
         handler->is_stream != NULL && handler->is_stream(handler->arg, call->call.path);
+    if (call->is_stream) {
+        rpc_metrics_start_stream(&call->connection->loop->rpc->metrics, call->call.path);
+    }
     if (call->timeout_ns == 0) {
         rpc_call_expire(call);
         return;

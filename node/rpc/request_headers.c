@@ -79,6 +79,13 @@ static void take_has_leader(struct rpc_call *call, struct sr_bytes value)
     call->call.has_leader = is(value, "true");
 }
 
+static void take_api_version(struct rpc_call *call, struct sr_bytes value)
+{
+    char text[8] = "";
+    memcpy(text, value.data, value.size < sizeof(text) ? value.size : sizeof(text) - 1);
+    call->call.has_api_3_6 = strverscmp(text, "3.6") >= 0;
+}
+
 /* etcd's clients send a token as it is. Others, which know HTTP better than etcd, write "Bearer "
  * before it. */
 static void set_token(struct rpc_call *call, struct sr_bytes value)
@@ -131,6 +138,7 @@ static const struct known_header {
     {"grpc-encoding", take_encoding, false},
     {"content-length", take_content_length, false},
     {"hasleader", take_has_leader, true},
+    {"client-api-version", take_api_version, true},
     {"token", take_token, true},
     {"authorization", take_authorization, true},
     {"strongroom-request-id", take_request_id, true},

@@ -39,6 +39,9 @@ struct sr_rpc_handler {
     /* Whether the clients of @path may send several messages. Then on_call gets the first one, and
      * on_message each further one. NULL: no path is such. */
     bool (*is_stream)(void *arg, const char *path);
+    /* Called at each tick for such a call until its first message arrives. An error ends the call.
+     * May be NULL. */
+    enum sr_api_error (*on_silent)(void *arg, const struct sr_call *call, uint64_t now_ns);
     /* The next message of such a call is in call->message until this returns. False: the service
      * cannot take it now. Then it comes again after sr_call_resume, and nothing comes before. */
     bool (*on_message)(void *arg, struct sr_call *call);
@@ -106,6 +109,7 @@ void sr_rpc_free(struct sr_rpc *rpc);
 struct sr_rpc_method_metrics {
     _Atomic(const char *) path; /* NULL: unused; unknown paths share "other" */
     struct sr_counter by_code[SR_RPC_CODES];
+    struct sr_counter streams_started;
     struct sr_histogram duration;
 };
 struct sr_rpc_metrics {

@@ -34,13 +34,13 @@ enum sr_api_error sr_cluster_raise(struct sr_cluster_draft *draft,
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
     }
-    if (sr_cluster_member(&draft->record, alarm->member_id) == NULL) {
+    if (alarm->member_id != 0 && sr_cluster_member(&draft->record, alarm->member_id) == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
     }
     if (find_alarm(&draft->record, alarm) < draft->record.n_alarms) {
         return SR_API_NONE;
     }
-    sr_check(draft->record.n_alarms < SR_ALARMS_MAX); /* each is of a member, and there once */
+    sr_check(draft->record.n_alarms < SR_ALARMS_MAX); /* each is there only once */
     draft->alarm = *alarm;
     if (draft->alarm.index == 0) {
         draft->alarm.index = draft->index;

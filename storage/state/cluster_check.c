@@ -27,12 +27,12 @@ static bool has_sane_member(const Strongroom__ClusterRecord *record, size_t i)
     return true;
 }
 
-/* The same for alarm @i, which must belong to a member. */
+/* The same for alarm @i, which must belong to a member, or with ID 0 to the cluster. */
 static bool has_sane_alarm(const Strongroom__ClusterRecord *record, size_t i)
 {
     const Strongroom__AlarmRecord *alarm = record->alarms[i];
     return sr_cluster_is_alarm(alarm->alarm) &&
-           sr_cluster_member(record, alarm->member_id) != NULL &&
+           (alarm->member_id == 0 || sr_cluster_member(record, alarm->member_id) != NULL) &&
            (i == 0 || sr_cluster_alarm_is_before(record->alarms[i - 1], alarm));
 }
 

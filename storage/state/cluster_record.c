@@ -39,7 +39,7 @@ static unsigned alarms_of(const Strongroom__ClusterRecord *record, uint64_t own_
     for (size_t i = 0; i < record->n_alarms; i++) {
         const Strongroom__AlarmRecord *alarm = record->alarms[i];
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
-            alarms |= SR_ALARM_NO_SPACE;
+            alarms |= SR_ALARM_NO_SPACE | (alarm->member_id == 0 ? SR_ALARM_NO_PUTS : 0u);
         } else if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
             alarms |= SR_ALARM_CORRUPT | (alarm->member_id == own_id ? SR_ALARM_CORRUPT_HERE : 0u);
         }

@@ -70,9 +70,12 @@ CASES = {
     "ErasureBlocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
-    "CertificateEnds": (1, "certificate_days_left", "29", "30", {}),
-    "CertificateEndsNow": (1, "certificate_days_left", "6", "7", {}),
-    "RevocationListEnds": (1, 'certificate_days_left,certificate="crl"', "1", "2", {}),
+    # The time is 60 s. The first and the last have a lifetime of a day, the second of a year.
+    "CertificateEnds": (1, "certificate_expiration_timestamp_seconds", "21000", "22000", {"certificate_lifetime_seconds": "86400"}),
+    "CertificateEndsNow": (1, "certificate_expiration_timestamp_seconds", "604000", "606000",
+                           {"certificate_lifetime_seconds": "31536000"}),
+    "RevocationListEnds": (1, 'certificate_expiration_timestamp_seconds,certificate="crl"', "21000", "22000",
+                           {'certificate_lifetime_seconds,certificate="crl"': "86400"}),
     "CertificateCheckFailed": (11, "certificate_check_failed", "1", "1 0", {}),
     "Sealed": (1, "sealed", "1", "0", {}),
     "ReloadRefused": (1, "reload_refused", "1", "0", {}),
@@ -92,7 +95,7 @@ def series_of(cluster, metrics):
             labels = f'cluster="records", cluster_id="{cluster}", member="n1"'
         elif name.startswith("member_"):
             labels = 'member="n1"'
-        name = name if name == "up" else f"strongroom_{name}"
+        name = name if name == "up" or name.startswith("process_") else f"strongroom_{name}"
         yield {"series": f'{name}{{job="s", instance="{cluster}", {labels}}}', "values": f"{values}x100"}
 
 

@@ -2,6 +2,8 @@
 """Certificates end: it is told from 30 days on, and new ones are taken without a restart, also on the
 morning after all of them have ended."""
 
+import json
+import re
 import shutil
 import subprocess
 import time
@@ -38,9 +40,8 @@ def dated(tmp_path):
 
 
 def days_left(node, port, certificate="own"):
-    page = admin(node, "/metrics")[1]
-    name = f'strongroom_certificate_days_left{{port="{port}",certificate="{certificate}"}} '
-    return int(next(line for line in page.splitlines() if line.startswith(name)).split()[-1])
+    status = json.loads(admin(node, "/status")[1])
+    return next(one["days_left"] for one in status["certificates"] if (one["port"], one["certificate"]) == (port, certificate))
 
 
 def make_again(cluster, name, *, key_waits_s=0):
@@ -66,6 +67,19 @@ def can_call(node):
             return True
         except grpc.RpcError:
             return False
+
+
+def test_a_new_certificate_for_a_day_needs_no_renewal(one_node):
+    node = one_node.nodes[0]
+    for kind in ("crt", "key"):
+        (one_node.pki.dir / f"n1.{kind}").unlink()
+    one_node.pki.make("node", "n1", "--ip", "127.0.0.1", "--days", "1")
+    one_node.start()
+    wait_for(lambda: "certificate_lifetime_seconds" in admin(node, "/metrics")[1], "the metrics")
+    expires, lifetime = map(int, re.findall(r'_seconds\{port="peer",certificate="own"\} (\d+)', admin(node, "/metrics")[1]))
+    assert abs(expires - time.time() - 86400) < 600 and 86400 <= lifetime <= 2 * 86400
+    assert "[!]" not in admin(node, "/readyz?verbose")[1]
+    assert Page(one_node).answers["tls"]["verdict"] == "ok"
 
 
 def test_certificates_that_end_soon_are_told(dated):

@@ -9,7 +9,10 @@ import time
 import disk
 import faults
 import pytest
+from authority import in_days
 from cluster import wait_for
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
 from test_offsite import DAY_MS, Shipping
 from test_replica_check import lose_entries
 from watching import Prometheus, light_load, repeating
@@ -74,13 +77,17 @@ def frozen(_, node):
 
 
 def expiring(there, node):
-    def renew(days):
-        for kind in ("crt", "key"):
-            os.unlink(there.cluster.pki.path(f"{node.name}.{kind}"))
-        there.cluster.pki.make("node", node.name, "--ip", node.address, "--days", days)
-    renew("5")
+    """Replaces the node's certificate by one that has five of its 365 days left."""
+    pki = there.cluster.pki
+    path = pki.dir / f"{node.name}.crt"
+    pem = path.read_bytes()
+    old = x509.load_pem_x509_certificate(pem)
+    builder = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), x509.random_serial_number(),
+                                      in_days(-360), in_days(5), list(old.extensions))
+    key = serialization.load_pem_private_key(pki.read("ca.key"), None)
+    path.write_bytes(builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
     yield
-    renew("500")
+    path.write_bytes(pem)
 
 
 def target_gone(there):

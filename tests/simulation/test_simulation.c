@@ -84,6 +84,9 @@ static void a_life_is_not_idle(void **state)
         sum.calls.overtaken += one.calls.overtaken;
         sum.calls.withheld += one.calls.withheld;
     }
+    for (uint64_t seed = 11; sum.rollback_timeouts == 0 && seed <= 60; seed++) { /* they are rare */
+        sum.rollback_timeouts = life(seed, 3).rollback_timeouts;
+    }
     assert_true(sum.acknowledged > 1000);
     assert_true(sum.reads > 300);
     assert_true(sum.starts > 10 * 6);

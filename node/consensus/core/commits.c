@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * If a client of a follower waits for an entry, the follower hears at once that the entry is
- * committed.
+ * Tells a follower at once that an entry is committed, if one of its clients waits for the entry,
+ * or if no later entry is on its way that would bring the news. Its watchers would wait otherwise.
  *
  * A follower answers a write or a read when it has applied the entry, and it applies only what it
  * knows to be committed. libraft tells it so with the next entry or heartbeat. A single client may
@@ -61,8 +61,8 @@ static void tell_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_
 {
     uint64_t index = reach(peer, commit);
     uint64_t term = sr_core_term_of(core, index);
-    if (!peer->up || peer->awaited <= peer->told_commit || index <= peer->told_commit ||
-        term == 0) {
+    bool is_needed = peer->awaited > peer->told_commit || index == raft_last_index(&core->raft);
+    if (!peer->up || !is_needed || index <= peer->told_commit || term == 0) {
         return;
     }
     struct raft_append_entries notice = {.term = raft_current_term(&core->raft),

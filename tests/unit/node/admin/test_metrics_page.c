@@ -97,7 +97,8 @@ static void parse_header(const char *help, const char *type)
     char start[160];
     snprintf(start, sizeof(start), "# HELP %s ", name);
     assert_memory_equal(help, start, strlen(start));
-    assert_memory_equal(name, "strongroom_", strlen("strongroom_"));
+    assert_true(strstr(name, "strongroom_") == name || strstr(name, "etcd_") == name ||
+                strstr(name, "process_") == name || strstr(name, "grpc_server_") == name);
     if (strcmp(kind, "counter") == 0) {
         assert_string_equal(name + strlen(name) - strlen("_total"), "_total");
     }
@@ -405,19 +406,19 @@ static void test_process(void **state)
 {
     (void)state;
     read_page();
-    assert_true(value_of("strongroom_process_cpu_seconds_total", "") > 0);
-    double resident = value_of("strongroom_process_resident_memory_bytes", "");
+    assert_true(value_of("process_cpu_seconds_total", "") > 0);
+    double resident = value_of("process_resident_memory_bytes", "");
     assert_true(resident > 100000 && resident < 1e11);
-    double files = value_of("strongroom_process_open_fds", "");
-    assert_true(files >= 3 && files < value_of("strongroom_process_max_fds", ""));
-    assert_true(value_of("strongroom_process_threads", "") >= 1);
+    double files = value_of("process_open_fds", "");
+    assert_true(files >= 3 && files < value_of("process_max_fds", ""));
+    assert_true(value_of("process_threads", "") >= 1);
     double now = (double)time(NULL);
-    double start = value_of("strongroom_process_start_time_seconds", "");
+    double start = value_of("process_start_time_seconds", "");
     assert_true(start > now - 3600 && start < now + 60);
 
     int extra = dup(0);
     read_page();
-    expect("process_open_fds", "", files + 1);
+    assert_true(value_of("process_open_fds", "") == files + 1);
     close(extra);
 }
 

@@ -248,9 +248,7 @@ static void who_is_needed_stays(void **state)
                   "strongroom: removing c would leave 2 voters so spread that the loss of 1 zone "
                   "is fatal: add a voter in zone z3 first");
     set_progress(5, SR_ROLE_VOTER, false);
-    expect_status(caught_up(world, member_remove(world, 7)), SR_GRPC_FAILED_PRECONDITION,
-                  "strongroom: removing c would leave 1 of 2 voters working, which is no majority: "
-                  "add a voter in zone z3 first");
+    expect_error(caught_up(world, member_remove(world, 7)), SR_API_NOT_ENOUGH_STARTED);
     consensus.progress_count = 0;
     expect_error(member_remove(world, 7), SR_API_UNHEALTHY);
     assert_int_equal(consensus.proposal_count, 0);

@@ -57,6 +57,23 @@ static void test_writes_on_leader_and_follower(void **state)
     finish();
 }
 
+/* Their watchers wait for that. */
+static void test_idle_followers_learn_of_a_commit_before_the_next_heartbeat(void **state)
+{
+    (void)state;
+    begin(3);
+    size_t leader = sim_leader(&sim);
+    uint64_t waited_ms = 0;
+    for (int i = 0; i < 20; i++) {
+        expect_acked(sim_propose(&sim, leader));
+        uint64_t acknowledged_ms = sim.now_ns / 1000000;
+        assert_true(sim_run(&sim, 1000, sim_converged));
+        waited_ms += sim.now_ns / 1000000 - acknowledged_ms;
+    }
+    assert_in_range(waited_ms / 20, 0, 8);
+    finish();
+}
+
 static void test_reads_everywhere_see_the_last_write(void **state)
 {
     (void)state;
@@ -491,6 +508,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_single_node_leads_and_commits),
+        cmocka_unit_test(test_idle_followers_learn_of_a_commit_before_the_next_heartbeat),
         cmocka_unit_test(test_writes_on_leader_and_follower),
         cmocka_unit_test(test_reads_everywhere_see_the_last_write),
         cmocka_unit_test(test_commands_share_entries),

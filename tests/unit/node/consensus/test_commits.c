@@ -69,17 +69,18 @@ static void test_a_read_on_a_follower_does_not_wait_for_a_tick(void **state)
     finish();
 }
 
-/* Nobody waits there: nothing is said that a heartbeat does not say. */
-static void test_followers_without_clients_cost_no_message(void **state)
+/* While entries follow each other, they carry the commit index. */
+static void test_a_busy_leader_sends_no_extra_message(void **state)
 {
     (void)state;
     size_t leader = begin();
     unsigned before = sim.nodes[leader].frames_out;
     for (int i = 0; i < CALLS; i++) {
         sim_propose(&sim, leader);
-        wait_us();
+        sim_run(&sim, 1, NULL);
     }
-    assert_true(sim.nodes[leader].frames_out - before < 3 * CALLS);
+    wait_us();
+    assert_true(sim.nodes[leader].frames_out - before < 5 * CALLS / 2);
     finish();
 }
 
@@ -88,7 +89,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_write_on_a_follower_is_answered_at_once),
         cmocka_unit_test(test_a_read_on_a_follower_does_not_wait_for_a_tick),
-        cmocka_unit_test(test_followers_without_clients_cost_no_message),
+        cmocka_unit_test(test_a_busy_leader_sends_no_extra_message),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
