@@ -107,6 +107,7 @@ static unsigned verdict_of(const struct call *call, enum sr_api_error error)
     case SR_API_SUBJECT_KEY_CHANGED:
     case SR_API_SUBJECTS_UNKNOWN:
     case SR_API_AUTH_PENDING:
+    case SR_API_LOGINS_BUSY:
     case SR_API_AUTH_REVISION_OLD:
         return NO_EFFECT | AGAIN;
     case SR_API_NOT_FOR_LEARNER:

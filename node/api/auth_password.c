@@ -33,7 +33,7 @@ void service_password_ask(struct sr_service *service, struct sr_call *call, cons
     pending->tag = tag;
     if (!(hash == NULL ? sr_passwords_hash(passwords, &who, password)
                        : sr_passwords_check(passwords, &who, password, hash))) {
-        service_pending_fail(service, pending, SR_API_TOO_MANY_REQUESTS);
+        service_pending_fail(service, pending, SR_API_LOGINS_BUSY);
     }
 }
 

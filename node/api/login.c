@@ -12,7 +12,9 @@
  * costs neither a hash nor an entry of the log.
  *
  * Every password that is compared counts toward the lockout (decision 0077). One that misses the
- * cache counts at once and evicts the entry, because its client need not wait for the hash.
+ * cache counts at once and evicts the entry, because its client need not wait for the hash. A
+ * repeated wrong password is no new guess, and does neither: the clients of a service keep sending
+ * the old password after it was changed.
  *
  * Whoever is refused learns nothing of the reason: not by the text, and not by the time, since a
  * password is hashed also for a user who does not exist, has none, or is locked out.
@@ -240,13 +242,21 @@ static bool flush_failure(struct sr_service *service)
     return user[0] == 0;
 }
 
-/* flush_failure must have succeeded. A user with a longer name has no password. */
-static void count_failure(struct sr_service *service, const char *user)
+/* Count the wrong password of @request, unless it is a repeat; then return false. flush_failure
+ * must have succeeded. */
+static bool count_failure(struct sr_service *service,
+                          const Etcdserverpb__AuthenticateRequest *request, uint64_t since)
 {
+    const char *user = request->name;
+    if (sr_passwords_is_repeated(service->context->passwords, user, since, request->password)) {
+        return false;
+    }
+    /* A user with a longer name has no password. */
     if (service_login_rules(service)->attempts_max > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
         memcpy(service->logins->uncounted, user, strlen(user) + 1);
         (void)flush_failure(service);
     }
+    return true;
 }
 
 /* NULL: the user does not exist, or is locked out. */
@@ -277,11 +287,11 @@ static void on_checked(struct sr_service *service, struct sr_call *call, uint64_
         (const Etcdserverpb__AuthenticateRequest *)service_unpack_again(service, call);
     service_access_catch_up(service);
     if (request == NULL || !flush_failure(service)) {
-        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+        sr_call_fail_api(call, SR_API_LOGINS_BUSY);
     } else if (since == NO_USER || unlocked_user(service, request->name) == NULL) {
         refuse(service, call, request->name);
     } else if (answer->error != SR_API_NONE) {
-        count_failure(service, request->name);
+        (void)count_failure(service, request, since);
         refuse(service, call, request->name);
     } else {
         remember(service->logins, request->name, since, request->password);
@@ -309,14 +319,15 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
     }
     if (!flush_failure(service)) {
         sr_secret_wipe(request->password, strlen(request->password));
-        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+        sr_call_fail_api(call, SR_API_LOGINS_BUSY);
         return;
     }
     const Strongroom__UserRecord *user = unlocked_user(service, request->name);
     struct remembered *known = user == NULL ? NULL : recall(service->logins, user);
     if (known != NULL && !matches(service->logins, known, request->password)) {
-        sr_secret_wipe(known, sizeof(*known));
-        count_failure(service, user->name);
+        if (count_failure(service, request, user->since)) {
+            sr_secret_wipe(known, sizeof(*known));
+        }
         user = NULL;
     }
     if (user == NULL || known == NULL) {

@@ -17,6 +17,7 @@
 #include "base/secret.h"
 #include "proto/limits.h"
 #include "storage/keys/seal.h"
+#include "storage/keys/siphash.h"
 
 /* What a hash costs: OWASP's second choice for Argon2id, 19 MiB and about 30 ms. */
 #define ARGON2_KIB    (19 * 1024)
@@ -43,6 +44,13 @@ struct job {
     size_t password_size;
 };
 
+/* In secret memory: these hashes are fast, and a wrong password is often close to the right one. */
+struct wrong_passwords {
+    uint8_t key[SR_SIPHASH_KEY_BYTES];
+    size_t count;
+    uint64_t hashes[SR_WRONG_PASSWORDS_MAX]; /* a ring */
+};
+
 struct sr_passwords {
     const struct sr_origins *origins;
     pthread_t threads[THREADS];
@@ -51,6 +59,7 @@ struct sr_passwords {
     struct sr_list waiting;
     size_t waiting_count;
     bool stops;
+    struct wrong_passwords *wrong;
     char nobody[ENCODED_MAX]; /* the hash of a password that nobody has; never changes */
 };
 
@@ -163,6 +172,8 @@ struct sr_passwords *sr_passwords_new(const struct sr_origins *origins)
     passwords->origins = origins;
     sr_random_bytes(random, sizeof(random));
     hash_password((const char *)random, HASH_BYTES, random + HASH_BYTES, passwords->nobody);
+    passwords->wrong = sr_secret_alloc(sizeof(*passwords->wrong));
+    sr_random_bytes(passwords->wrong->key, sizeof(passwords->wrong->key));
     sr_list_init(&passwords->waiting);
     sr_check(pthread_mutex_init(&passwords->mutex, NULL) == 0);
     sr_check(pthread_cond_init(&passwords->changed, NULL) == 0);
@@ -191,6 +202,7 @@ void sr_passwords_free(struct sr_passwords *passwords)
     }
     pthread_cond_destroy(&passwords->changed);
     pthread_mutex_destroy(&passwords->mutex);
+    sr_secret_free(passwords->wrong, sizeof(*passwords->wrong));
     sr_free(passwords);
 }
 
@@ -243,4 +255,23 @@ bool sr_passwords_check(struct sr_passwords *passwords, const struct sr_password
                         const char *password, const char *hash)
 {
     return add_job(passwords, call, password, hash);
+}
+
+bool sr_passwords_is_repeated(struct sr_passwords *passwords, const char *user, uint64_t since,
+                              const char *password)
+{
+    struct wrong_passwords *wrong = passwords->wrong;
+    uint64_t fields[] = {sr_siphash(wrong->key, sr_bytes_of(user)), since,
+                         sr_siphash(wrong->key, sr_bytes_of(password))};
+    uint64_t hash = sr_siphash(wrong->key, (struct sr_bytes){(uint8_t *)fields, sizeof(fields)});
+    bool is_repeated = false;
+    pthread_mutex_lock(&passwords->mutex);
+    for (size_t i = 0; i < SR_WRONG_PASSWORDS_MAX; i++) {
+        is_repeated |= wrong->hashes[i] == hash;
+    }
+    if (!is_repeated) {
+        wrong->hashes[wrong->count++ % SR_WRONG_PASSWORDS_MAX] = hash;
+    }
+    pthread_mutex_unlock(&passwords->mutex);
+    return is_repeated;
 }

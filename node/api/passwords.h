@@ -39,6 +39,12 @@ bool sr_passwords_hash(struct sr_passwords *passwords, const struct sr_password_
 bool sr_passwords_check(struct sr_passwords *passwords, const struct sr_password_call *call,
                         const char *password, const char *hash);
 
+/* Record that @password is wrong for @user, whose password was set at @since. Returns whether it is
+ * among the last SR_WRONG_PASSWORDS_MAX of this node already. Keeps only a keyed hash. Any thread.
+ */
+bool sr_passwords_is_repeated(struct sr_passwords *passwords, const char *user, uint64_t since,
+                              const char *password);
+
 /* Whether @hash is a bcrypt string that can be checked in good time. */
 bool sr_password_is_bcrypt(const char *hash);
 

@@ -68,6 +68,7 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         service_fill_caller(service, call, &caller);
         command->user = &caller;
     }
+    pending->is_anonymous = !sr_access_record(service->access)->enabled;
     command->wall_ms = sr_clock_wall_ms();
     enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
                                                service->context->request_bytes_max);
@@ -161,6 +162,13 @@ void service_write_answered(struct sr_service *service, struct service_pending *
 {
     if (answer->error == SR_API_SUBJECT_KEY_CHANGED) {
         service_seal_again(service, pending);
+        return;
+    }
+    if (answer->error == SR_API_USER_EMPTY && pending->is_anonymous) {
+        /* Authentication was enabled ahead of it in the log. Now the caller can be identified. */
+        struct sr_call *call = pending->call;
+        service_pending_drop(service, pending);
+        service_call_again(service, call, 1);
         return;
     }
     if (answer->error != SR_API_NONE) {

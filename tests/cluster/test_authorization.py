@@ -7,6 +7,7 @@ A method that a node serves and that this table lacks fails the test.
 import http.client
 import json
 import pathlib
+import random
 import re
 
 import grpc
@@ -306,11 +307,10 @@ def test_guessing_locks_out(guarded):
     cluster, _ = guarded
     node = cluster.nodes[0]
     client = Client(node)
-    request = field(1, "guessed") + field(2, "wrong")
 
     def is_locked():
         for _ in range(4):
-            client.call("etcdserverpb.Auth/Authenticate", request)
+            client.call("etcdserverpb.Auth/Authenticate", field(1, "guessed") + field(2, f"wrong {random.random()}"))
         answer = client.call("etcdserverpb.Auth/Authenticate",
                              field(1, "guessed") + field(2, "guessed"))
         return not isinstance(answer, bytes) and "authentication failed" in answer.details()

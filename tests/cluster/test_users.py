@@ -190,6 +190,14 @@ def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
                 watch.terminate()
 
 
+def test_simultaneous_logins_succeed_or_can_be_retried(guarded):
+    guarded.etcdctl(*ROOT, "user", "add", "crowd:only-for-tests")
+    stub = etcdrpc.AuthStub(guarded.channel(guarded.nodes[0].client_port))
+    request = etcdrpc.AuthenticateRequest(name="crowd", password="only-for-tests")
+    logins = [stub.Authenticate.future(request, timeout=PATIENCE_S) for _ in range(150)]
+    assert {login.code() for login in logins} <= {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
+
+
 def test_a_flood_of_logins_does_not_stop_others(guarded):
     """Wrong passwords of users that do not exist, from 64 at a time, while others read."""
     node = guarded.nodes[0]
@@ -212,5 +220,5 @@ def test_a_flood_of_logins_does_not_stop_others(guarded):
             reads += 1
         errors = set().union(*(guess.result() for guess in guesses))
     assert errors <= {"etcdserver: authentication failed, invalid user ID or password",
-                      "etcdserver: too many requests", "etcdserver: request timed out"}
+                      "strongroom: too many passwords wait to be checked: try again", "etcdserver: request timed out"}
     assert reads > 10

@@ -52,9 +52,27 @@ void check_once_applied(struct world *world, uint64_t index, struct sr_bytes pac
     }
 }
 
+/* The member proposed the write before it knew that authentication is enabled, and will run the
+ * call again. The rejected command gets an attempt of its own. */
+static void detach_command(struct history *history, const struct sr_outcome *outcome)
+{
+    struct attempt *attempt = history_find(history, outcome->origin, outcome->sequence);
+    if (attempt == NULL || attempt->op == 0) {
+        return;
+    }
+    struct attempt rejected = *attempt;
+    rejected.op = 0;
+    attempt->origin = attempt->sequence = attempt->applied_at = 0;
+    uint64_t position = history_attempt(history, 0);
+    history->attempts[position] = rejected;
+}
+
 void check_once_outcome(struct world *world, const struct sr_outcome *outcome)
 {
     struct history *history = &world->history;
+    if (outcome->error == SR_API_USER_EMPTY) {
+        detach_command(history, outcome);
+    }
     if (outcome->origin == 0 || outcome->origin == USERS_ORIGIN || outcome->error != SR_API_NONE) {
         return;
     }

@@ -189,9 +189,7 @@ static void on_error(struct world *world, void *arg, enum sr_api_error error, co
     } else if (rpc_is_outcome_unknown(error)) {
         lost(world, client);
     } else if (rpc_is_transient(error) || awaits_audit) {
-        if (error != SR_API_USER_EMPTY) { /* that one is in the log, without an effect */
-            check_refused(world, client->attempt);
-        }
+        check_refused(world, client->attempt);
         if (error == SR_API_STOPPED) {
             go_elsewhere(world, client);
         }

@@ -258,7 +258,9 @@ void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
     size_t user_attempt = user_attempt_of(world, command);
     /* A member that does not know yet that authentication is enabled names no user. */
     bool lacks_user = command->user != NULL && command->user->user[0] == 0;
-    if (user_attempt != 0) {
+    bool is_run_again =
+        lacks_user && world->users.rights.enabled && command->origin != USERS_ORIGIN;
+    if (user_attempt != 0 && !is_run_again) {
         struct user_attempt *attempt = users_logged(world, user_attempt - 1, lacks_user);
         attempt->revision =
             attempt->succeeds ? execute_once(world, command, term) : world->model.revision;

@@ -104,7 +104,7 @@ bool rpc_is_outcome_unknown(enum sr_api_error error)
            error == SR_API_OUTCOME_UNKNOWN;
 }
 
-/* USER_EMPTY: the member proposed the write before it knew that authentication is enabled. */
+/* USER_EMPTY: the member knows that authentication is enabled, but not the user yet. */
 bool rpc_is_transient(enum sr_api_error error)
 {
     return rpc_is_outcome_unknown(error) || error == SR_API_NO_LEADER ||

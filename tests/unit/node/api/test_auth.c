@@ -323,6 +323,14 @@ static void configure_lockout(struct world *world)
     commit(world);
 }
 
+static const char *new_guess(void)
+{
+    static char guess[32];
+    static unsigned number;
+    snprintf(guess, sizeof(guess), "wrong %u", number++);
+    return guess;
+}
+
 static void guessing_locks_a_user_out(void **state)
 {
     struct world *world = *state;
@@ -330,7 +338,7 @@ static void guessing_locks_a_user_out(void **state)
     configure_lockout(world);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     for (int i = 0; i < 3; i++) {
-        expect_error(log_in(world, "anna", "wrong"), SR_API_AUTHENTICATION_FAILED);
+        expect_error(log_in(world, "anna", new_guess()), SR_API_AUTHENTICATION_FAILED);
         commit(world);
     }
     expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
@@ -381,7 +389,7 @@ static void a_guess_that_misses_the_cache_counts_at_once(void **state)
     struct world *world = *state;
     configure_lockout(world);
     (void)token_of(log_in(world, "anna", "anna"));
-    struct test_call *guess = start_login(world, "wrong");
+    struct test_call *guess = start_login(world, new_guess());
     assert_non_null(consensus.proposals);
     struct test_call *right = start_login(world, "anna");
     expect_open(right); /* the cache answers no second guess */
@@ -391,7 +399,7 @@ static void a_guess_that_misses_the_cache_counts_at_once(void **state)
     for (int i = 0; i < 2; i++) {
         commit(world);
         assert_false(is_locked(world)); /* the first guess counted only once */
-        expect_error(log_in(world, "anna", "wrong"), SR_API_AUTHENTICATION_FAILED);
+        expect_error(log_in(world, "anna", new_guess()), SR_API_AUTHENTICATION_FAILED);
     }
     commit(world);
     assert_true(is_locked(world));
@@ -402,7 +410,7 @@ static void concurrent_guesses_do_not_outrun_the_lockout(void **state)
     struct world *world = *state;
     configure_lockout(world);
     for (int i = 0; i < 3; i++) {
-        struct test_call *guess = start_login(world, "wrong");
+        struct test_call *guess = start_login(world, new_guess());
         await_answer(world, guess);
         expect_error(guess, SR_API_AUTHENTICATION_FAILED);
     }
@@ -419,7 +427,7 @@ static void a_failure_counts_although_consensus_was_busy(void **state)
     struct world *world = *state;
     configure_lockout(world);
     for (int i = 0; i < 3; i++) {
-        struct test_call *guess = start_login(world, "wrong");
+        struct test_call *guess = start_login(world, new_guess());
         consensus.refuse = i == 2;
         await_answer(world, guess);
         expect_error(guess, SR_API_AUTHENTICATION_FAILED);
@@ -428,6 +436,20 @@ static void a_failure_counts_although_consensus_was_busy(void **state)
     commit(world);
     expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
     assert_true(is_locked(world));
+}
+
+static void repeats_of_a_wrong_password_count_once(void **state)
+{
+    struct world *world = *state;
+    configure_lockout(world);
+    for (int i = 0; i < 5; i++) {
+        expect_error(log_in(world, "anna", "old"), SR_API_AUTHENTICATION_FAILED);
+        commit(world);
+    }
+    (void)token_of(log_in(world, "anna", "anna"));
+    expect_error(log_in(world, "anna", "old"), SR_API_AUTHENTICATION_FAILED);
+    assert_null(consensus.proposals);
+    (void)token_of(start_login(world, "anna")); /* still from the cache */
 }
 
 /* ---- Who else ---- */
@@ -443,6 +465,24 @@ static void a_certificate_is_a_user_if_there_is_one(void **state)
     succeeds(grant_role(world, root, "tester", "care"));
     succeeds(put_as(world, "", "a"));
     expect_error(put_as(world, "wrong", "a"), SR_API_INVALID_TOKEN);
+}
+
+static void a_write_that_follows_auth_enable_in_the_log_is_identified(void **state)
+{
+    struct world *world = *state;
+    succeeds(add_user(world, "", "root", "root"));
+    succeeds(grant_role(world, "", "root", "root"));
+    succeeds(add_user(world, "", "tester", ""));
+    succeeds(grant_role(world, "", "tester", "root"));
+    Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    struct test_call *enabling = call(world, AUTH "AuthEnable", &request.base);
+    while (consensus.proposals == NULL) {
+        answer_reads(world, SR_API_NONE);
+        turns(world);
+    }
+    struct test_call *write = call_put(world, "a", "1");
+    succeeds(finished(world, enabling));
+    succeeds(finished(world, write));
 }
 
 static void administrators_change_the_cluster_but_no_users(void **state)
@@ -985,6 +1025,8 @@ int main(void)
         TEST(tokens_end),
         TEST(uses_are_told_to_the_others),
         TEST(guessing_locks_a_user_out),
+        TEST(a_write_that_follows_auth_enable_in_the_log_is_identified),
+        TEST(repeats_of_a_wrong_password_count_once),
         TEST(a_guess_that_misses_the_cache_counts_at_once),
         TEST(concurrent_guesses_do_not_outrun_the_lockout),
         TEST(a_failure_counts_although_consensus_was_busy),
