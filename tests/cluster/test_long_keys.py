@@ -43,7 +43,7 @@ def test_long_keys_work_from_the_first_write_to_a_restore(there):  # noqa: F811
     locked = cluster.strongroom("lock", "l" * (LONGEST - 17), "--", "printenv", "STRONGROOM_LOCK_KEY")
     assert locked.stdout.startswith("l" * (LONGEST - 17) + "/")
 
-    # Two keys that differ only in their last byte are told apart.
+    # The audit log distinguishes keys that differ only in their last byte.
     assert cluster.strongroom("get", STEM.decode()).stdout.strip() == state[STEM].decode()
     for key, operations in (STEM, ["put", "range"]), (KEYS[-1], ["put"]):
         entries = audited.search(cluster, "--key", key.decode())

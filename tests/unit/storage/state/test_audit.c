@@ -152,6 +152,27 @@ static void a_failed_transaction_names_every_key_that_it_observed(void **state)
     assert_in_range(strlen(text), 800, 1100);
 }
 
+static void the_longest_range_is_named_in_full_unless_it_is_rejected(void **state)
+{
+    static char begin[SR_KEY_BYTES_MAX + 1];
+    static char end[SR_KEY_BYTES_MAX + 1];
+    memset(begin, 'a', SR_KEY_BYTES_MAX);
+    memset(end, 'b', SR_KEY_BYTES_MAX);
+    applied(*state, audit_on());
+    Etcdserverpb__TxnRequest *request = then(txn_request(), op_delete(delete_request(begin, end)));
+    then(request, op_put(put_request("next", "1")));
+    const char *text = entries_of(*state, with_id(txn(request), 1));
+    assert_non_null(strstr(text, begin));
+    assert_non_null(strstr(text, end));
+    assert_non_null(strstr(text, "p:next"));
+
+    Strongroom__Command *rejected = with_id(txn(request), 1);
+    rejected->request_digest++;
+    text = entries_of(*state, rejected);
+    assert_non_null(strstr(text, "more_keys=1 d:aaa"));
+    assert_in_range(strlen(text), 800, 1100);
+}
+
 static Strongroom__Command *pruning(struct sr_buf *mark, uint64_t member_id)
 {
     Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE);
@@ -267,6 +288,7 @@ int main(void)
         commands_test(a_hash_does_not_confirm_a_guess_of_the_entries),
         commands_test(no_key_of_a_large_lease_is_left_out),
         commands_test(a_failed_transaction_names_every_key_that_it_observed),
+        commands_test(the_longest_range_is_named_in_full_unless_it_is_rejected),
         commands_test(pruning_takes_two_clocks_and_our_key),
         commands_test(a_broken_snapshot_goes_on_within_the_audit_log),
     };
