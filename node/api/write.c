@@ -73,6 +73,7 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
     enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
                                                service->context->request_bytes_max);
     if (error != SR_API_NONE) {
+        command->user = NULL; /* it points into this stack frame */
         service_pending_fail(service, pending, error);
         return NULL;
     }
