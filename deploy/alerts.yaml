@@ -375,6 +375,37 @@ groups:
           summary: A disk is nearly full.
           description: "{{ $labels.member }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its disk left."
           runbook_url: "docs/operations/alerts.md#strongroomdiskfilling"
+      - alert: StrongroomDatabaseFilling
+        expr: strongroom_db_in_use_bytes / strongroom_db_limit_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A database is close to its size limit.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of what its disk or its quota allows."
+          runbook_url: "docs/operations/alerts.md#strongroomdatabasefilling"
+      - alert: StrongroomDatabaseFullSoon
+        expr: predict_linear(strongroom_db_in_use_bytes[6h], 3 * 86400) / strongroom_db_limit_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A database will be full within three days.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} will reject puts within three days if it keeps growing as in the last six hours."
+          runbook_url: "docs/operations/alerts.md#strongroomdatabasefullsoon"
+      - alert: StrongroomCompactionDenied
+        expr: increase(strongroom_grpc_calls_total{method="/etcdserverpb.KV/Compact", code="PermissionDenied"}[20m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A client may not compact.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} denied a compaction, so the history grows."
+          runbook_url: "docs/operations/alerts.md#strongroomcompactiondenied"
+      - alert: StrongroomAuditBudget
+        expr: strongroom_audit_bytes / strongroom_audit_budget_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The audit log is close to its size budget.
+          description: "The audit log on {{ $labels.member }} of {{ $labels.cluster }} takes {{ $value | humanizePercentage }} of its budget."
+          runbook_url: "docs/operations/alerts.md#strongroomauditbudget"
       - alert: StrongroomDescriptorsShort
         expr: process_open_fds / process_max_fds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.9
         for: 5m

@@ -197,18 +197,21 @@ storage:
   # The Raft log is written past the page cache, in sectors of 512 bytes, where the disk takes that. Some
   # disks with larger sectors take it, but slowly. If the log's syncs are slow, try true.
   log_buffered: false
-  # With less free disk than this, puts are refused, and deletes, compaction and reads go on, 0 to
-  # 1 TiB: room to clean up in.
+  # With less free space than this, on the disk or inside the database file, puts are rejected, and
+  # deletes, compaction and reads go on, 0 to 1 TiB (docs/operations/space.md).
   disk_reserve_bytes: 268435456
+  # Likewise when more of the database than this is in use. 0: only the disk limits it.
+  quota_bytes: 0
   # How much history stays: the last so many milliseconds, up to a year, or the last so many revisions.
-  # Set one of them at most; 0 for both, and nothing is removed unless a client asks for it, as
-  # Kubernetes does by itself. The leader looks after it: every hour, after that time, or after a tenth
-  # of it if that is longer, and every 5 minutes by revisions. Give all members the same.
-  keep_history_ms: 0
+  # Set one of them at most; the default is 30 days. With 0 for both, only clients compact. The leader
+  # compacts every hour, or after a tenth of that time if it is shorter, and every 5 minutes by
+  # revisions. Give all members the same.
+  keep_history_ms: 2592000000
   keep_history_revisions: 0
   # Files of the log, 64 KiB to 1 GiB. Deleted whole, so smaller ones free disk in smaller steps.
   log_segment_bytes: 16777216
   # How much log stays behind what the database has, for members that were away, 0 to 1 TiB.
+  # It never takes more than a quarter of its disk.
   log_keep_bytes: 1073741824
   # And how many entries at most, 0 (no bound) to 1,000,000,000. Whichever comes first; a member that
   # was away for longer takes an image of the state instead.
@@ -231,6 +234,9 @@ audit:
   reads: []
   # How long entries are kept: six years.
   retention_ms: 189388800000
+  # While the log is larger, audited reads are throttled for each client. No entry is deleted for it.
+  # 0: half of what the disk or storage.quota_bytes allows the database.
+  budget_bytes: 0
 
 # How users log in, once authentication is on (docs/operations/users.md). All nodes follow the rules
 # of the one that leads: give all of them the same values.

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <sys/statvfs.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
@@ -121,6 +122,18 @@ static void start_snapshots(struct sr_node *node)
     node->snapshots = sr_snapshots_start(&options);
 }
 
+/* The retained log takes at most a quarter of its disk: no compaction or delete would free it. */
+static uint64_t log_keep_bytes(const struct sr_node *node)
+{
+    uint64_t configured = node->config->storage.log_keep_bytes;
+    struct statvfs vfs;
+    if (statvfs(node->dir.log_path, &vfs) != 0 || vfs.f_blocks == 0) {
+        return configured;
+    }
+    uint64_t quarter = (uint64_t)vfs.f_blocks * vfs.f_frsize / 4;
+    return configured < quarter ? configured : quarter;
+}
+
 static int start_consensus(struct sr_node *node, struct sr_err *err)
 {
     const struct sr_config *config = node->config;
@@ -143,7 +156,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .incarnation = node->dir.incarnation,
         .initial_incarnations = node->dir.initial.values,
         .initial_incarnation_count = node->dir.initial.count,
-        .log_keep_bytes = config->storage.log_keep_bytes,
+        .log_keep_bytes = log_keep_bytes(node),
         .log_keep_entries = config->storage.log_keep_entries,
         .joins = config->cluster.joined,
         .on_failure = on_failure,
@@ -168,6 +181,7 @@ static void start_controller(struct sr_node *node)
         .config = node->config,
         .self = node->dir.member_id,
         .store = node->store,
+        .log = node->log,
         .incarnation = node->dir.incarnation,
         .consensus = node->consensus,
         .proposer = node->proposer,
@@ -216,6 +230,7 @@ static void start_rotation(struct sr_node *node)
         .proposer = node->proposer,
         .controller = sr_controller_loop_controller(node->controller),
         .stopping = &node->stopping,
+        .defragment = &node->defragment,
         .on_resealed = on_resealed,
         .arg = node,
     };
@@ -283,6 +298,7 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
     node->dir.lock_fd = -1;
     sr_check(sem_init(&node->wake, 0, 0) == 0);
     sr_check(pthread_mutex_init(&node->reloading, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->defragment.mutex, NULL) == 0);
     pthread_mutex_lock(&node->reloading);
     int status = bring_up(node, err);
     atomic_store(&node->stopping, status != SR_OK);
@@ -374,6 +390,7 @@ void sr_node_stop(struct sr_node *node)
     sr_datadir_close(&node->dir);
     sr_initial_members_close(&node->initial_members);
     pthread_mutex_destroy(&node->reloading);
+    pthread_mutex_destroy(&node->defragment.mutex);
     sem_destroy(&node->wake);
     sr_free(node);
 }

@@ -13,6 +13,7 @@
 #include "node/api/api.h"
 #include "node/backup/backups.h"
 #include "node/cluster/controller_loop.h"
+#include "node/cluster/defragment_queue.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
 #include "node/datadir/clock_guard.h"
@@ -63,9 +64,10 @@ struct sr_node {
     atomic_bool is_reload_asked;
     atomic_bool stopping;   /* read by the admin port */
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */
-    atomic_bool resealed;   /* stop as if asked to, and start again with the resealed state */
-    atomic_int failure;     /* enum failure_state */
-    struct sr_err failed;   /* valid with FAILURE_KNOWN */
+    struct sr_defragment_queue defragment;
+    atomic_bool resealed; /* stop as if asked to, and start again with the resealed state */
+    atomic_int failure;   /* enum failure_state */
+    struct sr_err failed; /* valid with FAILURE_KNOWN */
 };
 
 enum failure_state { FAILURE_NONE, FAILURE_BEING_WRITTEN, FAILURE_KNOWN };

@@ -155,6 +155,7 @@ static void describe_services(struct sr_node *node, struct sr_service_context *r
         .back_up_now = back_up_now,
         .keys = get_keys,
         .change_key = change_key,
+        .defragment = &node->defragment,
         .page = make_page,
         .ask_stop = ask_stop,
         .reload = reload,

@@ -71,6 +71,7 @@ static struct sr_install_options options_of(const struct sr_config *config,
         .index_buffer_entries_max = config->storage.unindexed_entries,
         .memtable_bytes_max = config->storage.memtable_bytes,
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
+        .quota_bytes = config->storage.quota_bytes,
         .feature_level = config->cluster.feature_level,
     };
     struct sr_raftlog_options log = {

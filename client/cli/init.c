@@ -36,7 +36,7 @@ static void print_help(void)
           "  --credentials FILE   as ~/.aws/credentials; each node gets the default "
           "profile\n" POLICY_HELP
           "  --audit-days N       keep audit entries for N days (default: six years)\n"
-          "  --history-days N     keep old revisions for N days, up to 365 (default: forever)\n"
+          "  --history-days N     keep old revisions for N days, up to 365 (default: 30)\n"
           "  --ca-cert FILE       issue the certificates with this existing CA\n"
           "  --ca-key FILE        its private key, which is not copied\n"
           "  --out DIR            a directory that does not exist yet\n" OUTPUT_HELP,
@@ -111,8 +111,6 @@ static json_t *report_protections(const struct plan *plan)
          "--audit-reads"},
         {plan->policy.subjects.count > 0, "subjects", "no person can be erased from backups",
          "--subjects"},
-        {plan->history_ms > 0, "history retention", "old revisions are kept forever",
-         "--history-days"},
     };
     json_t *off = json_array();
     if (!output_is_json()) {

@@ -29,7 +29,7 @@ struct plan {
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
     const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
     struct record_policy policy;
-    uint64_t history_ms; /* 0: history is kept forever */
+    uint64_t history_ms; /* 0: the node's default */
 };
 
 /* Make the directory `out` of @plan, change into it, and fill it. A failure removes what was made.

@@ -220,6 +220,8 @@ static const struct sr_family store_families[] = {
     STORE(GAUGE, database_bytes, "db_size_bytes", "Size of the database file."),
     STORE(GAUGE, in_use_bytes, "db_in_use_bytes",
           "Size of the database file, less what is free inside."),
+    STORE(GAUGE, limit_bytes, "db_limit_bytes",
+          "Size in use above which puts are rejected, because of the disk or the quota."),
     STORE(GAUGE, keys, "db_keys", "Index entries in the database, all versions of all keys."),
     STORE(GAUGE, memtable_entries, "memtable_entries", "Versions in memory, not yet flushed."),
     STORE(GAUGE, memtable_bytes, "memtable_bytes",
@@ -231,6 +233,8 @@ static const struct sr_family store_families[] = {
           "Whether the audit records less than this node's configuration asks for."),
     STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last entry of the audit log."),
     STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
+    STORE(GAUGE, audit_budget_bytes, "audit_budget_bytes",
+          "Size of the audit log above which audited reads are throttled."),
     STORE(GAUGE, open_views, "open_read_views", "Read views open now."),
 };
 

@@ -170,10 +170,8 @@ enum sr_api_error service_permits_export(struct sr_service *service, const struc
     if (error != SR_API_NONE || !sr_access_record(service->access)->enabled) {
         return error;
     }
-    const Strongroom__UserRecord *user = sr_access_user(service->access, caller.user);
-    bool has_role = false;
-    (void)sr_users_find_name(user->roles, user->n_roles, "export", &has_role);
-    return has_role ? SR_API_NONE : SR_API_EXPORT_DENIED;
+    return sr_access_has_role(service->access, caller.user, "export") ? SR_API_NONE
+                                                                      : SR_API_EXPORT_DENIED;
 }
 
 void service_fill_caller(struct sr_service *service, const struct sr_call *call,

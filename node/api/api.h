@@ -21,6 +21,7 @@
 #include "storage/mvcc/store.h"
 #include "storage/state/feed.h"
 
+struct sr_defragment_queue;
 struct sr_service;
 
 /* What the services of all loops share. It must outlive them. */
@@ -56,6 +57,7 @@ struct sr_service_context {
     /* As sr_rotation_list and sr_rotation_change. */
     struct sr_key_list *(*keys)(void *arg);
     int (*change_key)(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err);
+    struct sr_defragment_queue *defragment;
     /* As sr_peers_version. NULL: none is known. */
     void (*version)(void *arg, uint64_t member, char *ret);
     struct sr_watch_metrics *watch_metrics;

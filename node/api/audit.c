@@ -273,10 +273,10 @@ bool service_audit_admits(struct sr_service *service, struct sr_call *call,
         return true;
     }
     /* The reserve of a full disk is for those who make room. */
-    enum sr_api_error error =
-        (is_flagged ? service_audit_has_room(service, call) : service_takes_puts(service))
-            ? service_audit_await(service, call, user, on_recorded)
-            : SR_API_NO_SPACE;
+    enum sr_api_error error = (is_flagged ? service_audit_has_room(service, call)
+                                          : service_audit_takes_read(service, call))
+                                  ? service_audit_await(service, call, user, on_recorded)
+                                  : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
     }

@@ -72,6 +72,9 @@ void service_audit_refused(struct sr_service *service, const struct sr_call *cal
 /* Whether @call may make an entry. With full disks, all but administrators pay for it from a
  * budget. */
 bool service_audit_has_room(struct sr_service *service, const struct sr_call *call);
+/* Whether there is space for the entry of an audited read. While the audit log exceeds its size
+ * budget, each client gets a small allowance, which this charges. */
+bool service_audit_takes_read(struct sr_service *service, const struct sr_call *call);
 
 /* Refill the budgets, and record what was left out. UINT64_MAX: the node stops. */
 void service_audit_tick(struct sr_service *service, uint64_t now_ns);

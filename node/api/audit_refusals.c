@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/log.h"
 #include "base/secret.h"
 #include "node/api/audit.h"
 #include "node/api/auth.h"
@@ -55,21 +56,42 @@ static const char *kind_of(const char *outcome)
     return "REFUSED";
 }
 
-bool service_audit_has_room(struct sr_service *service, const struct sr_call *call)
+/* Charge the entry of @call to its client's allowance. False: that is used up. */
+static bool charge_entry(struct sr_service *service, const struct sr_call *call, const char *kind)
 {
-    if (!service_audit_is_on(service) || service_takes_puts(service) ||
-        service_is_listed(service, call) ||
-        (service->context->administrator_count == 0 &&
-         service_permits_root(service, call) == SR_API_NONE)) {
-        return true;
-    }
-    struct service_audit_budget *budget = budget_of(service->audit, call->actor, "room");
+    struct service_audit_budget *budget = budget_of(service->audit, call->actor, kind);
     size_t cost = 1 + call->message.size / REFUSAL_BYTES_MAX;
     if (budget->spent + cost > BUDGET) {
         return false;
     }
     budget->spent += (unsigned)cost;
     return true;
+}
+
+bool service_audit_has_room(struct sr_service *service, const struct sr_call *call)
+{
+    return !service_audit_is_on(service) || service_takes_puts(service) ||
+           service_is_listed(service, call) ||
+           (service->context->administrator_count == 0 &&
+            service_permits_root(service, call) == SR_API_NONE) ||
+           charge_entry(service, call, "room");
+}
+
+bool service_audit_takes_read(struct sr_service *service, const struct sr_call *call)
+{
+    if (!service_takes_puts(service)) {
+        return false;
+    }
+    if (!sr_store_audit_is_over_budget(service->context->store) ||
+        charge_entry(service, call, "read")) {
+        return true;
+    }
+    unsigned not_logged = 0;
+    if (sr_log_rate_allows(&service->denials, &not_logged)) {
+        sr_log(SR_LOG_WARN, "audit", "read rejected: the audit log exceeds audit.budget_bytes",
+               "actor=\"%s\" not_logged=%u", call->actor, not_logged);
+    }
+    return false;
 }
 
 static bool can_record(const struct sr_service *service)

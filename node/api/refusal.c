@@ -39,6 +39,9 @@ static bool is_guarded(const struct service_method *method, const ProtobufCMessa
 static bool is_for_administrators(struct sr_service *service, const struct service_method *method,
                                   const ProtobufCMessage *message)
 {
+    if (method->run == service_compact) { /* otherwise compaction_refusal decides */
+        return !sr_access_record(service->access)->enabled;
+    }
     return is_guarded(method, message) ||
            ((method->also & ROOT) != 0 && !sr_access_record(service->access)->enabled);
 }
@@ -57,6 +60,21 @@ static enum sr_api_error guarded_refusal(struct sr_service *service, const struc
     return SR_API_NONE;
 }
 
+/* Compact is for administrators, and for users with the role SR_ROLE_COMPACT. */
+static enum sr_api_error compaction_refusal(struct sr_service *service, const struct sr_call *call)
+{
+    Strongroom__Caller caller;
+    enum sr_api_error error = service_identify(service, call, &caller);
+    if (error == SR_API_NONE && sr_access_has_role(service->access, caller.user, SR_ROLE_COMPACT)) {
+        return SR_API_NONE;
+    }
+    if (service_is_administrator(service, call)) {
+        return guarded_refusal(service, call);
+    }
+    /* A client with an expired token must be told to log in again. */
+    return error == SR_API_INVALID_TOKEN ? error : SR_API_NOT_ADMINISTRATOR;
+}
+
 /* Administrators have been checked before. */
 enum sr_api_error service_access_refusal(struct sr_service *service, const struct sr_call *call,
                                          const struct service_method *method,
@@ -64,6 +82,9 @@ enum sr_api_error service_access_refusal(struct sr_service *service, const struc
 {
     if ((method->also & OPEN) != 0) {
         return SR_API_NONE;
+    }
+    if (method->run == service_compact) {
+        return compaction_refusal(service, call);
     }
     if (is_guarded(method, message)) {
         return guarded_refusal(service, call);

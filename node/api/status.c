@@ -57,7 +57,7 @@ void service_status(struct sr_service *service, struct sr_call *call, ProtobufCM
     response.dbsize = sr_gauge_read(&metrics->database_bytes);
     response.dbsizeinuse = sr_gauge_read(&metrics->in_use_bytes);
     response.storageversion = version;
-    response.dbsizequota = (int64_t)sr_store_bytes_max(context->store);
+    response.dbsizequota = sr_gauge_read(&metrics->limit_bytes);
     response.leader = info.leader;
     response.raftindex = info.commit_index;
     response.raftterm = info.term;

@@ -86,7 +86,7 @@ static enum watch_permission record_watcher(struct sr_service *service, struct s
         return WATCH_LATER;
     }
     const char *user = describe_watcher(service, call, interval, start_revision);
-    enum sr_api_error error = service_takes_puts(service)
+    enum sr_api_error error = service_audit_takes_read(service, call)
                                   ? service_audit_await(service, call, user, ask_again)
                                   : SR_API_NO_SPACE;
     *ret_reason = sr_api_error_text(error);

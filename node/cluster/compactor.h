@@ -8,26 +8,29 @@
 #define SR_NODE_CLUSTER_COMPACTOR_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
-
-#define SR_COMPACTOR_SAMPLES 11
 
 /* Set the first two fields; everything else starts as zeros. */
 struct sr_compactor {
-    uint64_t keep_ms;        /* history to keep; 0: by revisions, or not at all */
-    uint64_t keep_revisions; /* 0: by time, or not at all */
-    /* The revisions at each tenth of keep_ms, the oldest first. */
-    int64_t samples[SR_COMPACTOR_SAMPLES];
-    size_t sample_count;
-    uint64_t sampled_at_ms;
-    uint64_t compacted_at_ms; /* 0: not looked yet */
+    uint64_t keep_ms;         /* history to keep; 0: by revisions, or not at all */
+    uint64_t keep_revisions;  /* 0: by time, or not at all */
+    uint64_t sampled_at_ms;   /* 0: not called yet */
+    uint64_t compacted_at_ms; /* 0: not yet */
 };
 
-/* What to compact to at @now_ms, which is monotonic and above 0; 0: nothing. Call it once a second
- * on every member: a new leader then knows what was long ago. @revision and @compacted are those of
- * the store. */
+/* What the store reports. */
+struct sr_compactor_input {
+    int64_t revision;
+    int64_t compacted;
+    int64_t expired; /* the revision of keep_ms ago; 0: not known */
+};
+
+/* Call both functions once a second. @now_ms is monotonic and above 0. */
+
+/* Whether the revision-to-time index is due for a sample. */
+bool sr_compactor_sample_is_due(struct sr_compactor *compactor, uint64_t now_ms);
+/* The revision to compact to; 0: none. */
 int64_t sr_compactor_tick(struct sr_compactor *compactor, uint64_t now_ms, bool leads,
-                          int64_t revision, int64_t compacted);
+                          struct sr_compactor_input input);
 
 #endif

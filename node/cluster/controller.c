@@ -13,7 +13,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
-#include "node/cluster/compactor.h"
+#include "node/cluster/history.h"
 #include "node/cluster/preference.h"
 #include "node/cluster/replica_check.h"
 #include "node/cluster/sealing.h"
@@ -299,26 +299,6 @@ static void note_quarantine(struct sr_controller *controller)
     controller->quarantined = quarantined;
 }
 
-/* ---- Compaction ---- */
-
-static void compact_history(struct sr_controller *controller, uint64_t now_ms, bool leads)
-{
-    const struct sr_store *store = controller->options.store;
-    int64_t revision =
-        sr_compactor_tick(&controller->compactor, now_ms, leads, sr_store_revision(store),
-                          sr_store_compact_revision(store));
-    if (revision == 0) {
-        return;
-    }
-    enum sr_api_error error = env_of(controller)->compact(env_of(controller)->arg, revision);
-    if (error == SR_API_NONE || error == SR_API_COMPACTED) { /* by a client, meanwhile */
-        sr_log(SR_LOG_INFO, "steward", "history compacted", "revision=%" PRId64, revision);
-    } else if (error != SR_API_STOPPED) {
-        sr_log(SR_LOG_WARN, "steward", "history not compacted, will be next time", "reason=\"%s\"",
-               sr_api_error_text(error));
-    }
-}
-
 /* ---- All of it ---- */
 
 bool sr_controller_tick(struct sr_controller *controller)
@@ -343,7 +323,8 @@ bool sr_controller_tick(struct sr_controller *controller)
         sr_replica_check_tick(&controller->replica_check, &controller->options, now_ms, leads,
                               record);
     }
-    compact_history(controller, now_ms, leads);
+    sr_history_tick(&controller->compactor, &controller->options, now_ms, leads,
+                    atomic_load(&controller->feature_level));
     prefer(controller, now_ms, leads, record);
     bool has_record = record->epoch > 0;
     strongroom__cluster_record__free_unpacked(record, NULL);
@@ -362,9 +343,7 @@ void sr_controller_configure(struct sr_controller *controller,
                              const struct sr_controller_options *options)
 {
     controller->options = *options;
-    if (controller->compactor.keep_ms != options->keep_history_ms) { /* its samples do not fit */
-        controller->compactor = (struct sr_compactor){.keep_ms = options->keep_history_ms};
-    }
+    controller->compactor.keep_ms = options->keep_history_ms;
     controller->compactor.keep_revisions = options->keep_history_revisions;
     controller->preference.zones = options->preferred_zones;
     controller->preference.zone_count = options->preferred_zone_count;

@@ -9,7 +9,7 @@
  *   disk space    each node raises the alarm NOSPACE for itself, and clears it
  *   replica check the leader has all members note their state hash at the same index, and compares.
  *                 It raises the alarm CORRUPT against members that differ from more than half
- *   compaction    the leader lets old history go, if the configuration says how much to keep
+ *   compaction    the leader compacts the history that has expired (history.h)
  *   preference    a leader makes way for a healthy voter in a preferred zone
  *   quarantine    a node with that alarm against it logs why it does not serve, and does not lead
  *
@@ -41,6 +41,7 @@ struct sr_controller_env {
     enum sr_api_error (*change)(void *arg, const Strongroom__ClusterChange *change);
     enum sr_api_error (*offsite)(void *arg, const Strongroom__OffsiteChange *change);
     enum sr_api_error (*compact)(void *arg, int64_t revision);
+    enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
     /* The cluster's feature level. Called at each round. */
     void (*tell_level)(void *arg, unsigned level);
     /* Report a replica check to the leader, which may be this node. */

@@ -18,6 +18,8 @@
 #define BOOTSTRAP_TICK_MS 100
 /* If a change takes longer, a later round looks at it again. */
 #define CHANGE_TIMEOUT_MS 10000
+/* A log of this many segments is not worth trimming: it has an open one and prepared ones. */
+#define TRIM_SEGMENTS 6
 
 struct sr_controller_loop {
     struct sr_controller_loop_options options;
@@ -101,6 +103,13 @@ static enum sr_api_error compact(void *arg, int64_t revision)
                                CHANGE_TIMEOUT_MS);
 }
 
+static enum sr_api_error sample(void *arg, int64_t revision, uint64_t time_ms)
+{
+    const struct sr_controller_loop *loop = arg;
+    return sr_proposer_revision_time(loop->options.proposer, revision, time_ms,
+                                     loop->options.config->name, CHANGE_TIMEOUT_MS);
+}
+
 static void tell_level(void *arg, unsigned level)
 {
     const struct sr_controller_loop *loop = arg;
@@ -131,6 +140,18 @@ static bool lacks_space(void *arg)
     struct sr_consensus_info info;
     sr_consensus_info(loop->options.consensus, &info);
     return info.log_full || !sr_store_has_space(loop->options.store);
+}
+
+/* Release the Raft log early while the disk is below its reserve: no compaction would free it. A
+ * member that is down then needs a snapshot. Members that are up are given time to catch up. */
+static void trim_log(const struct sr_controller_loop_options *options)
+{
+    const struct sr_config *config = options->config;
+    int64_t free_bytes = sr_gauge_read(&sr_store_metrics(options->store)->disk_free_bytes);
+    if ((uint64_t)free_bytes < config->storage.disk_reserve_bytes &&
+        sr_raftlog_disk_bytes(options->log) > TRIM_SEGMENTS * config->storage.log_segment_bytes) {
+        (void)sr_consensus_forget(options->consensus, sr_store_durable_index(options->store));
+    }
 }
 
 /* ---- What the configuration says ---- */
@@ -189,6 +210,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
                 .change = change,
                 .offsite = offsite,
                 .compact = compact,
+                .sample = sample,
                 .tell_level = tell_level,
                 .report = report,
                 .reports = reports,
@@ -229,6 +251,8 @@ static void *run_rounds(void *arg)
                                  loop->options.proposer);
         }
         Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
+        trim_log(&loop->options);
+        sr_store_set_audit_budget(loop->options.store, loop->options.config->audit.budget_bytes);
         sr_audit_report(loop->options.store, &wanted);
         sr_eraser_tick(&loop->eraser, &loop->options,
                        sr_controller_feature_level(loop->controller));

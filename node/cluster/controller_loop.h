@@ -17,6 +17,7 @@ struct sr_controller_loop_options {
     uint64_t self;
     uint64_t incarnation; /* of the data directory */
     struct sr_store *store;
+    const struct sr_raftlog *log;
     struct sr_consensus *consensus;
     struct sr_proposer *proposer;
     /* See struct sr_service_context. NULL: nobody knows. */

@@ -110,8 +110,9 @@ struct sr_config {
         uint64_t unindexed_entries;
         uint64_t memtable_bytes;
         uint64_t disk_reserve_bytes;     /* default 256 MiB */
-        uint64_t keep_history_ms;        /* 0, the default: old revisions stay */
-        uint64_t keep_history_revisions; /* likewise; only one of the two */
+        uint64_t quota_bytes;            /* 0, the default: only the disk limits the database */
+        uint64_t keep_history_ms;        /* default 30 days, unless the next is set; 0: no limit */
+        uint64_t keep_history_revisions; /* default 0: no limit; only one of the two */
         uint64_t log_segment_bytes;      /* default 16 MiB */
         uint64_t log_keep_bytes;         /* default 1 GiB */
         uint64_t log_keep_entries;       /* default 2,000,000; 0: no bound */
@@ -134,6 +135,7 @@ struct sr_config {
         char **reads; /* prefixes */
         unsigned reads_count;
         uint64_t retention_ms; /* default six years */
+        uint64_t budget_bytes; /* 0, the default: half of the database's size limit */
     } audit;
     struct {
         uint64_t

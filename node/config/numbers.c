@@ -63,7 +63,8 @@ static const struct number numbers[] = {
     NUMBER(storage.unindexed_entries, 16, 10000000, SR_INDEX_BUFFER_ENTRIES_MAX),
     NUMBER(storage.memtable_bytes, 64 * KIB, 4 * GIB, (uint64_t)SR_MEMTABLE_BYTES_MAX),
     NUMBER(storage.disk_reserve_bytes, 0, TIB, 256 * MIB),
-    NUMBER(storage.keep_history_ms, 0, UINT64_C(366) * 86400000, 0),
+    NUMBER(storage.quota_bytes, 0, 64 * TIB, 0),
+    NUMBER(storage.keep_history_ms, 0, 366 * DAY, 30 * DAY),
     NUMBER(storage.keep_history_revisions, 0, UINT64_C(1000000000000), 0),
     NUMBER(storage.log_segment_bytes, 64 * KIB, GIB, 16 * MIB),
     NUMBER(storage.log_keep_bytes, 0, TIB, GIB),
@@ -72,6 +73,7 @@ static const struct number numbers[] = {
     NUMBER(storage.scrub_bytes_per_second, 64 * KIB, 4 * GIB, 8 * MIB),
     NUMBER(storage.scrub_interval_ms, 100, UINT64_C(366) * 86400000, 86400000),
     NUMBER(audit.retention_ms, 1000, 3155760000000, 189388800000),
+    NUMBER(audit.budget_bytes, 0, 64 * TIB, 0),
     NUMBER(login.password_length, 0, 128, 0),
     NUMBER(login.password_classes, 0, 4, 0),
     NUMBER(login.attempts_max, 0, 1000, 10),
@@ -147,6 +149,10 @@ void sr_config_apply_defaults(const struct sr_config_source *source, struct sr_c
         if (sr_config_source_find(source, numbers[i].path) == NULL) {
             set_number(config, &numbers[i], numbers[i].fallback);
         }
+    }
+    if (config->storage.keep_history_revisions > 0 &&
+        sr_config_source_find(source, "storage.keep_history_ms") == NULL) {
+        config->storage.keep_history_ms = 0;
     }
     if (config->client.request_timeout_ms == 0) {
         config->client.request_timeout_ms =

@@ -143,6 +143,7 @@ static const cyaml_schema_field_t storage_fields[] = {
     CYAML_FIELD_UINT("unindexed_entries", IF_GIVEN, STORAGE, unindexed_entries),
     CYAML_FIELD_UINT("memtable_bytes", IF_GIVEN, STORAGE, memtable_bytes),
     CYAML_FIELD_UINT("disk_reserve_bytes", IF_GIVEN, STORAGE, disk_reserve_bytes),
+    CYAML_FIELD_UINT("quota_bytes", IF_GIVEN, STORAGE, quota_bytes),
     CYAML_FIELD_UINT("keep_history_ms", IF_GIVEN, STORAGE, keep_history_ms),
     CYAML_FIELD_UINT("keep_history_revisions", IF_GIVEN, STORAGE, keep_history_revisions),
     CYAML_FIELD_UINT("log_segment_bytes", IF_GIVEN, STORAGE, log_segment_bytes),
@@ -170,6 +171,7 @@ static const cyaml_schema_value_t prefix_value = {
 static const cyaml_schema_field_t audit_fields[] = {
     FIELD_BOOL(AUDIT, enabled),
     CYAML_FIELD_SEQUENCE("reads", OPTIONAL, AUDIT, reads, &prefix_value, 0, SR_AUDIT_READS_MAX),
+    CYAML_FIELD_UINT("budget_bytes", IF_GIVEN, AUDIT, budget_bytes),
     CYAML_FIELD_UINT("retention_ms", IF_GIVEN, AUDIT, retention_ms), CYAML_FIELD_END};
 
 static const cyaml_schema_field_t snapshot_fields[] = {

@@ -89,7 +89,6 @@ static int take_turn(struct sr_rotation *rotation, struct sr_err *err)
         if (sr_rotation_check_source(rotation, &rotation->refusal) == SR_OK &&
             sr_turn_ask(rotation, true, &rotation->refusal) == SR_OK) {
             rotation->is_resealed = true;
-            rotation->options.on_resealed(rotation->options.arg);
             return SR_OK;
         }
         rotation->ask_after_ms = sr_rotation_now_ms() + ASK_AGAIN_MS;
@@ -97,7 +96,7 @@ static int take_turn(struct sr_rotation *rotation, struct sr_err *err)
     return sr_err_set(err, SR_AGAIN, "%s", rotation->refusal.text);
 }
 
-static int reseal_state(struct sr_rotation *rotation, struct sr_err *err)
+int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
 {
     /* There is nothing to copy before the first flush. And others should not wait through a copy.
      */
@@ -156,5 +155,5 @@ static int retire(struct sr_rotation *rotation, struct sr_err *err)
 int sr_data_key_step(struct sr_rotation *rotation, struct sr_err *err)
 {
     return is_current(rotation, rotation->options.store) ? retire(rotation, err)
-                                                         : reseal_state(rotation, err);
+                                                         : sr_data_key_replace_state(rotation, err);
 }

@@ -34,6 +34,13 @@ struct sr_rotation {
     uint64_t ask_after_ms; /* the lock is not requested before this, because of: */
     struct sr_err refusal;
     uint64_t uses_saved;
+    struct sr_defragment_run {
+        uint64_t number;    /* the last request that it serves; 0: none runs */
+        uint64_t index;     /* that must be flushed before the file is measured */
+        bool was_flushed;   /* and compacted, in the previous round */
+        bool is_copying;    /* the file was measured, and is worth copying */
+        uint64_t copied_ms; /* when the copy was complete; 0: not yet */
+    } defragment;
 };
 
 static inline uint64_t sr_rotation_now_ms(void)
@@ -66,6 +73,12 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind);
 int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
 /* Take the next step towards the end of the former data keys. SR_AGAIN: it waits for others. */
 int sr_data_key_step(struct sr_rotation *rotation, struct sr_err *err);
+/* Bring the copy of the state up to date, and restart with it if the cluster allows that now.
+ * SR_OK or SR_AGAIN while it waits; is_resealed tells whether the restart has begun. */
+int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err);
+
+/* defragment.c: take the next step of a requested defragmentation. False: none is requested. */
+bool sr_defragment_step(struct sr_rotation *rotation);
 
 /* archive_secret.c */
 int sr_archive_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);

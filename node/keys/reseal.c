@@ -170,7 +170,12 @@ int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, str
     const struct sr_store_metrics *metrics = sr_store_metrics(reseal->store);
     uint64_t bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
     uint64_t room = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
-    uint64_t needed = bytes + bytes / 4 + options.disk_reserve_bytes;
+    uint64_t copy_bytes = bytes + bytes / 4;
+    if (reseal->may_use_reserve && room < copy_bytes + 2 * options.disk_reserve_bytes) {
+        uint64_t spare = room > copy_bytes ? (room - copy_bytes) / 2 : 0;
+        options.disk_reserve_bytes = spare > TRANSACTION_BYTES ? spare : TRANSACTION_BYTES;
+    }
+    uint64_t needed = copy_bytes + options.disk_reserve_bytes;
     if (room < needed) {
         return sr_err_set(err, SR_NO_SPACE,
                           "a copy of the state needs %" PRIu64

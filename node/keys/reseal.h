@@ -24,6 +24,7 @@ struct sr_reseal {
     struct sr_consensus *consensus;
     const atomic_bool *stop; /* once true, long work ends with SR_CLOSED */
 
+    bool may_use_reserve;  /* the next copy frees disk space, so it may use the disk's reserve */
     struct sr_store *copy; /* NULL: there is none yet */
     uint64_t flushed_ns;
     atomic_uint percent; /* any thread may read it */

@@ -150,13 +150,20 @@ static void *rotation_main(void *arg)
     (void)sr_reseal_discard(&rotation->reseal, &err); /* the next step meets an error again */
     while (!rotation->is_resealed && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
         sr_turn_end(rotation);
-        for (enum sr_key_kind kind = SR_MASTER_KEY; kind <= SR_ARCHIVE_KEY; kind++) {
-            do_duty(rotation, kind, &duties[kind]);
+        bool copy_is_taken = sr_defragment_step(rotation);
+        for (enum sr_key_kind kind = SR_MASTER_KEY;
+             kind <= SR_ARCHIVE_KEY && !rotation->is_resealed; kind++) {
+            if (kind != SR_DATA_KEY || !copy_is_taken) {
+                do_duty(rotation, kind, &duties[kind]);
+            }
         }
         if (sr_rotation_now_ms() - saved_ms > MINUTE_MS) {
             saved_ms = sr_rotation_now_ms();
             save_uses(rotation);
         }
+    }
+    if (rotation->is_resealed) {
+        rotation->options.on_resealed(rotation->options.arg);
     }
     while (rotation->is_resealed && sr_reseal_follow(&rotation->reseal, &err) == SR_OK) {
         (void)sr_clock_sleep(ROUND_MS, &rotation->stop); /* the clients drain */

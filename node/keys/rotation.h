@@ -7,6 +7,7 @@
 #define SR_NODE_KEYS_ROTATION_H
 
 #include "node/cluster/controller.h"
+#include "node/cluster/defragment_queue.h"
 #include "node/consensus/proposer.h"
 #include "node/datadir/datadir.h"
 #include "node/keys/key_list.h"
@@ -21,7 +22,8 @@ struct sr_rotation_options {
     struct sr_consensus *consensus;
     struct sr_proposer *proposer;
     const struct sr_controller *controller;
-    const atomic_bool *stopping; /* the node is shutting down */
+    struct sr_defragment_queue *defragment; /* served by the same thread, with the same copy */
+    const atomic_bool *stopping;            /* the node is shutting down */
     /* The state is resealed, and it is this node's turn: stop gracefully, and start again. Called
      * once, on the thread. */
     void (*on_resealed)(void *arg);

@@ -5,7 +5,6 @@
  * the rest. The index table follows in later transactions, slice by slice (index_buffer.h).
  */
 #include <string.h>
-#include <sys/statvfs.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -221,30 +220,16 @@ static void finish_flush(struct flush *flush)
     sr_memtable_unref(memtable);
 }
 
-/* Whether @bytes of the disk are free; the metrics learn how many are. If that cannot be found out,
- * @ret stays unchanged. */
-static void has_free(struct sr_store *store, uint64_t bytes, bool *ret)
-{
-    struct statvfs vfs;
-
-    if (statvfs(store->options.dir, &vfs) == 0) {
-        sr_gauge_set(&store->metrics.disk_free_bytes, (int64_t)(vfs.f_bavail * vfs.f_frsize));
-        sr_gauge_set(&store->metrics.disk_size_bytes, (int64_t)(vfs.f_blocks * vfs.f_frsize));
-        *ret = (uint64_t)vfs.f_bavail * vfs.f_frsize >= bytes;
-    }
-}
-
 /* When a disk becomes full, a write is cut short first, and LMDB reports that as EIO, as it does
  * for a broken disk. Trying again is safe: nothing refers to the pages of a failed transaction, and
  * the next one writes them all again. If the disk is really broken, the next try shows it. */
 static int name_short_write(struct sr_store *store, int status, struct sr_err *err)
 {
-    bool has_room = true;
-
-    if (status == SR_IO) {
-        has_free(store, CUT_SHORT_BELOW_BYTES, &has_room);
+    if (status == SR_IO && sr_store_measure_disk(store) &&
+        (uint64_t)sr_gauge_read(&store->metrics.disk_free_bytes) < CUT_SHORT_BELOW_BYTES) {
+        return sr_err_set(err, SR_NO_SPACE, "a write was cut short");
     }
-    return has_room ? status : sr_err_set(err, SR_NO_SPACE, "a write was cut short");
+    return status;
 }
 
 static int flush_once(struct flush *flush, struct sr_err *err)
@@ -350,19 +335,10 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     (void)sr_err_prefix(&local, "flush");
     if (status == SR_NO_SPACE) {
         atomic_store(&store->has_space, false);
+        atomic_store(&store->is_database_full, true);
     }
     if (err != NULL) {
         *err = local;
     }
     return sr_store_fail(store, &local);
-}
-
-void sr_store_refresh(struct sr_store *store)
-{
-    bool has_space = atomic_load(&store->has_space);
-
-    sr_lmdb_enter(&store->lmdb);
-    sr_store_refresh_sizes(store);
-    has_free(store, store->options.disk_reserve_bytes, &has_space);
-    atomic_store(&store->has_space, has_space);
 }

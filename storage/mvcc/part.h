@@ -33,12 +33,13 @@ struct sr_statehash;
 struct sr_store;
 
 enum sr_part_id {
-    SR_PART_CLUSTER,  /* storage/state/cluster_record.c */
-    SR_PART_BACKUPS,  /* storage/state/backup_record.c */
-    SR_PART_USERS,    /* storage/state/users_record.c */
-    SR_PART_SESSIONS, /* storage/state/sessions.c */
-    SR_PART_AUDIT,    /* storage/state/audit_record.c */
-    SR_PART_ERASURE,  /* storage/state/erasure_record.c */
+    SR_PART_CLUSTER,        /* storage/state/cluster_record.c */
+    SR_PART_BACKUPS,        /* storage/state/backup_record.c */
+    SR_PART_USERS,          /* storage/state/users_record.c */
+    SR_PART_SESSIONS,       /* storage/state/sessions.c */
+    SR_PART_AUDIT,          /* storage/state/audit_record.c */
+    SR_PART_ERASURE,        /* storage/state/erasure_record.c */
+    SR_PART_REVISION_TIMES, /* storage/state/revision_times.c */
     SR_PARTS
 };
 

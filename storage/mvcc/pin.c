@@ -72,7 +72,7 @@ static bool is_any_left(struct sr_store *store, uint64_t now_ns)
     bool any = false;
 
     for (struct sr_pin *pin = store->pins; pin != NULL; pin = pin->next) {
-        if (!atomic_load(&store->has_space) ||
+        if (atomic_load(&store->is_database_full) ||
             now_ns - pin->since_ns > (uint64_t)SR_SNAPSHOT_PIN_MS_MAX * 1000000u) {
             pin->expired = true;
         }

@@ -4,6 +4,10 @@
  */
 #include "storage/mvcc/store_internal.h"
 
+/* An allowance for pages that belong to no table and cannot be reused either: LMDB's own tables,
+ * and what the last two commits have replaced. */
+#define OVERHEAD_PAGES UINT64_C(16)
+
 static uint64_t table_bytes(const MDB_stat *stat)
 {
     return (uint64_t)stat->ms_psize *
@@ -44,10 +48,11 @@ void sr_store_refresh_sizes(struct sr_store *store)
         in_use += table_bytes(&stat);
         sr_gauge_set(&store->metrics.audit_bytes, (int64_t)table_bytes(&stat));
     }
-    sr_gauge_set(&store->metrics.in_use_bytes, (int64_t)in_use);
     if (mdb_env_info(lmdb->env, &info) == 0 &&
         sr_meta_get(lmdb, txn, "format", &format, NULL) == SR_OK) {
         uint64_t bytes = (info.me_last_pgno + 1) * lmdb->page_bytes;
+        in_use += OVERHEAD_PAGES * lmdb->page_bytes;
+        sr_gauge_set(&store->metrics.in_use_bytes, (int64_t)(in_use < bytes ? in_use : bytes));
         sr_gauge_set(&store->metrics.database_bytes, (int64_t)bytes);
         sr_read_around(format.mv_data, lmdb->page_bytes, info.me_mapsize, bytes,
                        store->options.memory_bytes);

@@ -131,14 +131,6 @@ bool sr_store_has_space(const struct sr_store *store)
     return atomic_load(&store->has_space);
 }
 
-uint64_t sr_store_bytes_max(const struct sr_store *store)
-{
-    MDB_envinfo info;
-
-    sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
-    return info.me_mapsize;
-}
-
 int sr_store_verify_file(const struct sr_store *store, struct sr_err *err)
 {
     char path[PATH_MAX + 16];

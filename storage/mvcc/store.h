@@ -48,7 +48,8 @@ struct sr_store_options {
     size_t timed_requests_max;       /* 0: SR_TIMED_REQUESTS_MAX; the same on all nodes */
     unsigned feature_level;          /* higher commands fail the store; 0: SR_FEATURE_LEVEL */
     uint64_t memory_bytes;           /* that may cache the file (read_ahead.h); 0: not known */
-    uint64_t disk_reserve_bytes;     /* below this much free disk sr_store_has_space is false */
+    uint64_t disk_reserve_bytes;     /* with less free space, sr_store_has_space is false */
+    uint64_t quota_bytes;            /* likewise with more bytes in use; 0: no quota */
     /* Of a larger file the open checks only what it needs, and the caller must scrub (scrub.h).
      * 0: it checks every page of any file. */
     uint64_t check_bytes_max;
@@ -138,14 +139,17 @@ uint64_t sr_store_applied_index(const struct sr_store *store); /* visible to new
 uint64_t sr_store_durable_index(const struct sr_store *store); /* in LMDB: limits log release */
 int64_t sr_store_revision(const struct sr_store *store);
 int64_t sr_store_compact_revision(const struct sr_store *store); /* -1: never compacted */
-/* Whether the disk has room for puts. The flush thread keeps this up to date. */
+/* Whether there is space for puts, on the disk or in free pages of the file, and within the quota.
+ * The flush thread keeps this up to date. */
 bool sr_store_has_space(const struct sr_store *store);
 /* The oldest data key that the store needs: the one that was active when it was created. */
 uint32_t sr_store_oldest_key(const struct sr_store *store);
 /* How many values it has sealed since it was opened. */
 uint64_t sr_store_sealed(const struct sr_store *store);
-/* How large the database file can ever become. */
-uint64_t sr_store_bytes_max(const struct sr_store *store);
+/* Set the size budget of the audit log, from the next flush on. 0: half of the size limit. */
+void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes);
+/* Whether the audit log was larger than its budget at the last flush. */
+bool sr_store_audit_is_over_budget(const struct sr_store *store);
 /* SR_OK, or the error that the store has failed with. Its text goes to @err. */
 int sr_store_failure(const struct sr_store *store, struct sr_err *err);
 /* The state hash: a SHA-256 chain over all events since the cluster began. At the same revision and
@@ -228,6 +232,8 @@ struct sr_store_metrics {
     struct sr_gauge disk_free_bytes, disk_size_bytes; /* of the file system */
     struct sr_gauge database_bytes;                   /* size of the file */
     struct sr_gauge in_use_bytes;                     /* of these, what is not free */
+    struct sr_gauge limit_bytes;                      /* with more in use, puts are rejected */
+    struct sr_gauge audit_budget_bytes;
     struct sr_gauge keys; /* versions outside the memtables; those of an index that was being
                            written at a crash twice, until it is again */
 };

@@ -98,6 +98,8 @@ struct sr_store {
     atomic_uint alarms;                     /* SR_ALARM_*, likewise */
     atomic_uint last_searches;              /* of the last batch */
     atomic_bool has_space;
+    atomic_bool is_database_full;        /* only compaction or more disk can make space */
+    _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
     atomic_bool compaction_pending;
     /* The revision up to which versions may be gone. It is set before the transaction that removes
      * them commits. A view with an older compact revision may have lost versions, and is taken
@@ -229,6 +231,8 @@ int64_t sr_pin_limit(struct sr_store *store, int64_t target);
 
 /* flush.c: write the whole index buffer to the index, when the store opens. */
 int sr_store_index_rest(struct sr_store *store, struct sr_err *err);
+/* Refresh the gauges of the disk. False: the file system did not report them. */
+bool sr_store_measure_disk(struct sr_store *store);
 /* Refresh has_space and the gauges of the database. */
 void sr_store_refresh(struct sr_store *store);
 /* sizes.c: only the gauges. */

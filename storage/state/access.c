@@ -255,14 +255,19 @@ bool sr_access_is_locked(const struct sr_access *access, const char *user, uint6
            (now_ms < failed->last_ms || now_ms - failed->last_ms <= rules->lockout_ms);
 }
 
-bool sr_access_is_root(const struct sr_access *access, const char *user)
+bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role)
 {
     const Strongroom__UserRecord *record = sr_access_user(access, user);
     bool found = false;
     if (record != NULL) {
-        (void)sr_users_find_name(record->roles, record->n_roles, SR_ROOT, &found);
+        (void)sr_users_find_name(record->roles, record->n_roles, role, &found);
     }
     return found;
+}
+
+bool sr_access_is_root(const struct sr_access *access, const char *user)
+{
+    return sr_access_has_role(access, user, SR_ROOT);
 }
 
 /* ---- What ---- */

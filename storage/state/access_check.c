@@ -155,6 +155,9 @@ enum sr_api_error sr_access_refuses(struct sr_access *access, const Strongroom__
         return permitted(sr_access_permits_delete(access, caller->user, command->delete_range));
     case STRONGROOM__COMMAND__OPERATION_TXN:
         return permitted(sr_access_permits_txn(access, caller->user, command->txn));
+    case STRONGROOM__COMMAND__OPERATION_COMPACTION:
+        return permitted(sr_access_has_role(access, caller->user, SR_ROLE_COMPACT) ||
+                         sr_access_is_root(access, caller->user));
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return SR_API_NONE; /* any user; what it does to keys is another question (lease_access.h)
                              */

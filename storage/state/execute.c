@@ -16,6 +16,7 @@
 #include "storage/state/lease.h"
 #include "storage/state/lease_access.h"
 #include "storage/state/revision.h"
+#include "storage/state/revision_times.h"
 #include "storage/state/subject_answer.h"
 #include "storage/state/subject_command.h"
 #include "storage/state/txn.h"
@@ -87,6 +88,9 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
         status = apply_compaction(store, store->applying->hash, command->compaction,
                                   &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_REVISION_TIME:
+        status = sr_revision_times_apply(store, store->applying->hash, command->revision_time, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         status = sr_cluster_apply(store, store->applying->hash, command->cluster, reply,

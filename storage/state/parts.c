@@ -9,6 +9,7 @@
 #include "storage/state/backup_record.h"
 #include "storage/state/cluster_record.h"
 #include "storage/state/erasure_record.h"
+#include "storage/state/revision_times.h"
 #include "storage/state/users_record.h"
 
 const struct sr_part_row sr_part_rows[SR_PARTS] = {
@@ -42,4 +43,9 @@ const struct sr_part_row sr_part_rows[SR_PARTS] = {
                          .event = 11,
                          .check = sr_erasure_part_check,
                          .published = sr_erasure_part_published},
+    [SR_PART_REVISION_TIMES] = {.name = "revision-times",
+                                .snapshot_flag = 512,
+                                .stays = true,
+                                .event = 13,
+                                .check = sr_revision_times_check},
 };

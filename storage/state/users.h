@@ -57,6 +57,11 @@ bool sr_access_has_failed(const struct sr_access *access, const char *user);
 /* Whether @user was locked out at @now_ms, a date. */
 bool sr_access_is_locked(const struct sr_access *access, const char *user, uint64_t now_ms);
 
+/* The role that permits Compact. Only its name counts; it needs no permissions on keys. */
+#define SR_ROLE_COMPACT "compact"
+
+/* Whether @user exists and has @role. */
+bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role);
 /* Whether @user exists and has the role root. */
 bool sr_access_is_root(const struct sr_access *access, const char *user);
 /* Whether @user may read or write all keys from @key to @range_end, as a Range names them. All

@@ -46,7 +46,7 @@ def test_init_prints_the_documented_commands():
 
 def test_init_prints_what_is_still_off():
     printed = run(*INIT, "--node=c,c,c", "--subjects=person/*/").stdout
-    assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads", "--history-days"]
+    assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads"]
     made = run(*INIT, "--node=c,c,c", "--out=all", "--json", "--backup=file:///b", "--subjects=person/*/",
                "--subjects=staff/*/", '--audit-reads=a": #', "--history-days=30", "--audit-days=2")
     assert json.loads(made.stdout)["off"] == []

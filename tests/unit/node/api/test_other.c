@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "node/cluster/defragment_queue.h"
 #include "proto/health.pb-c.h"
 
 #define MEMBER_LIST  "/etcdserverpb.Cluster/MemberList"
@@ -247,11 +248,28 @@ static void a_hash_is_given_up(void **state)
     call_cancel(world, test);
 }
 
+static void defragment_waits_for_its_result(void **state)
+{
+    static struct sr_defragment_queue queue = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+    struct world *world = *state;
+    world->context.defragment = &queue;
+    struct test_call *first = call_raw(world, "/etcdserverpb.Maintenance/Defragment", "", 0);
+    uint64_t number = sr_defragment_pending(&queue);
+    struct test_call *second = call_raw(world, "/etcdserverpb.Maintenance/Defragment", "", 0);
+    sr_defragment_finish(&queue, number, &(struct sr_err){0});
+    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
+    release(expect_reply(first, &etcdserverpb__defragment_response__descriptor));
+    expect_open(second);
+    sr_defragment_finish(&queue, sr_defragment_pending(&queue),
+                         &(struct sr_err){.status = SR_NO_SPACE, .text = "no space"});
+    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
+    expect_status(second, SR_GRPC_FAILED_PRECONDITION, "strongroom: not defragmented: no space");
+    assert_int_equal(atomic_load(&queue.waiters), 0);
+}
+
 static void what_needs_no_doing(void **state)
 {
     struct world *world = *state;
-    release(expect_reply(call_raw(world, "/etcdserverpb.Maintenance/Defragment", "", 0),
-                         &etcdserverpb__defragment_response__descriptor));
     expect_error(call_raw(world, "/etcdserverpb.Maintenance/Downgrade", "", 0),
                  SR_API_NO_DOWNGRADE);
 }
@@ -448,6 +466,7 @@ int main(void)
         TEST(status_tells_consensus_and_sizes),
         TEST(hashes_are_those_of_the_state),
         TEST(a_hash_is_given_up),
+        TEST(defragment_waits_for_its_result),
         TEST(what_needs_no_doing),
         cmocka_unit_test_setup_teardown(full_disk_is_an_alarm, world_open_without_space,
                                         world_close),

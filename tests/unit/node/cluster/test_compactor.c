@@ -17,8 +17,11 @@ struct run {
 static void run_for(struct run *run, uint64_t ms, bool leads)
 {
     for (uint64_t end_ms = run->now_ms + ms; run->now_ms < end_ms; run->now_ms += 1000) {
-        int64_t target = sr_compactor_tick(&run->compactor, run->now_ms + 1, leads, run->revision,
-                                           run->compacted);
+        struct sr_compactor_input input = {.revision = run->revision,
+                                           .compacted = run->compacted,
+                                           .expired = run->revision -
+                                                      (int64_t)(run->compactor.keep_ms / 1000)};
+        int64_t target = sr_compactor_tick(&run->compactor, run->now_ms + 1, leads, input);
         run->revision++;
         if (target != 0) {
             assert_true(target > run->compacted && target < run->revision);
@@ -28,7 +31,7 @@ static void run_for(struct run *run, uint64_t ms, bool leads)
     }
 }
 
-static void off_by_default(void **state)
+static void off_without_a_limit(void **state)
 {
     struct run run = {.revision = 1, .compacted = -1};
     (void)state;
@@ -43,10 +46,10 @@ static void what_is_older_than_the_time_goes(void **state)
     run_for(&run, 10 * MINUTE_MS, true);
     assert_int_equal(run.compactions, 0);
     run_for(&run, 60 * MINUTE_MS, true);
-    assert_in_range(run.compactions, 5, 6);
-    /* All of the last ten minutes is there, and nothing much older than twice that. */
+    assert_in_range(run.compactions, 59, 61);
+    /* All of the last ten minutes is there, and nothing much older. */
     assert_true(run.revision - run.compacted >= 600);
-    assert_true(run.revision - run.compacted <= 1300);
+    assert_true(run.revision - run.compacted <= 661);
 }
 
 static void a_long_time_is_compacted_each_hour(void **state)
@@ -57,7 +60,7 @@ static void a_long_time_is_compacted_each_hour(void **state)
     run_for(&run, 24 * 60 * MINUTE_MS, true);
     assert_int_equal(run.compactions, 0);
     run_for(&run, 24 * 60 * MINUTE_MS, true);
-    assert_in_range(run.compactions, 9, 11); /* there is a new sample each tenth of a day */
+    assert_in_range(run.compactions, 23, 25);
     assert_true(run.revision - run.compacted >= 24 * 3600);
 }
 
@@ -89,20 +92,36 @@ static void nothing_new_needs_no_compaction(void **state)
     unsigned compactions = 0;
     (void)state;
     for (uint64_t now_ms = 1; now_ms < 60 * MINUTE_MS; now_ms += 1000) {
-        compactions += sr_compactor_tick(&compactor, now_ms, true, 7, compactions > 0 ? 7 : -1) > 0;
+        struct sr_compactor_input input = {7, compactions > 0 ? 7 : -1, 7};
+        compactions += sr_compactor_tick(&compactor, now_ms, true, input) > 0;
     }
     assert_int_equal(compactions, 1);
+}
+
+static void samples_are_due_each_minute_or_each_tenth_of_the_retention(void **state)
+{
+    static const uint64_t cases[][2] = {{0, 10}, {MINUTE_MS, 100}, {1000 * MINUTE_MS, 10}};
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct sr_compactor compactor = {.keep_ms = cases[i][0]};
+        unsigned samples = 0;
+        for (uint64_t now_ms = 1; now_ms <= 10 * MINUTE_MS + 1; now_ms += 1000) {
+            samples += sr_compactor_sample_is_due(&compactor, now_ms);
+        }
+        assert_int_equal(samples, cases[i][1]);
+    }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(off_by_default),
+        cmocka_unit_test(off_without_a_limit),
         cmocka_unit_test(what_is_older_than_the_time_goes),
         cmocka_unit_test(a_long_time_is_compacted_each_hour),
         cmocka_unit_test(all_but_some_revisions_go),
         cmocka_unit_test(only_the_leader_compacts_and_a_new_one_knows_what_was),
         cmocka_unit_test(nothing_new_needs_no_compaction),
+        cmocka_unit_test(samples_are_due_each_minute_or_each_tenth_of_the_retention),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -109,6 +109,13 @@ static enum sr_api_error compact_it(void *arg, int64_t revision)
     return SR_API_NONE;
 }
 
+static enum sr_api_error sample_it(void *arg, int64_t revision, uint64_t time_ms)
+{
+    (void)arg;
+    assert_true(world.leads && revision > 0 && time_ms > 0);
+    return SR_API_NONE;
+}
+
 static void tell_level(void *arg, unsigned level)
 {
     (void)arg;
@@ -163,6 +170,7 @@ static void new_controller(unsigned feature_level)
                 .change = change_it,
                 .offsite = offsite_it,
                 .compact = compact_it,
+                .sample = sample_it,
                 .tell_level = tell_level,
                 .report = report,
                 .reports = reports,

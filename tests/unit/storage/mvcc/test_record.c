@@ -104,6 +104,21 @@ static void add_keys(struct fixture *fixture, int count, int key_bytes, uint64_t
     fixture_flush(fixture);
 }
 
+static int64_t table_bytes(struct sr_lmdb *lmdb)
+{
+    const MDB_dbi tables[] = {lmdb->meta, lmdb->epoch, lmdb->idx, lmdb->log, lmdb->request};
+    size_t pages = 0;
+    MDB_txn *txn;
+    assert_int_equal(mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn), 0);
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+        MDB_stat stat;
+        assert_int_equal(mdb_stat(txn, tables[i], &stat), 0);
+        pages += stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages;
+    }
+    mdb_txn_abort(txn);
+    return (int64_t)(pages * lmdb->page_bytes);
+}
+
 static int64_t bytes_a_key(uint64_t *seed)
 {
     struct fixture fixture;
@@ -116,8 +131,7 @@ static int64_t bytes_a_key(uint64_t *seed)
         add_keys(&fixture, 500, 24, seed);
     }
     assert_int_equal(sr_store_index_rest(fixture.store, NULL), SR_OK);
-    sr_store_refresh(fixture.store);
-    int64_t bytes = sr_gauge_read(&fixture.store->metrics.in_use_bytes);
+    int64_t bytes = table_bytes(&fixture.store->lmdb);
     fixture_close(&fixture);
     return bytes / 10000;
 }

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Connects the compactor to the store, the checked clock, and the log.
+ */
+#include "node/cluster/history.h"
+
+#include <inttypes.h>
+
+#include "base/checked_clock.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "proto/level.h"
+#include "storage/state/revision_times.h"
+
+static void sample_revision(const struct sr_controller_options *options)
+{
+    /* Read the revision first: the sample says that it existed by that time. */
+    int64_t revision = sr_store_revision(options->store);
+    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
+    bool is_trusted = now.earliest_ms == now.latest_ms;
+    if (is_trusted && revision > sr_revision_at_time(options->store, UINT64_MAX)) {
+        /* If it fails, the next sample covers these revisions. */
+        (void)options->env.sample(options->env.arg, revision, now.latest_ms);
+    }
+}
+
+static void compact_history(struct sr_compactor *compactor,
+                            const struct sr_controller_options *options, uint64_t now_ms,
+                            bool leads)
+{
+    struct sr_store *store = options->store;
+    uint64_t wall_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
+    uint64_t keep_ms = compactor->keep_ms;
+    struct sr_compactor_input input = {
+        .revision = sr_store_revision(store),
+        .compacted = sr_store_compact_revision(store),
+        .expired = wall_ms > keep_ms ? sr_revision_at_time(store, wall_ms - keep_ms) : 0};
+    int64_t revision = sr_compactor_tick(compactor, now_ms, leads, input);
+    if (revision == 0) {
+        return;
+    }
+    enum sr_api_error error = options->env.compact(options->env.arg, revision);
+    if (error == SR_API_NONE || error == SR_API_COMPACTED) { /* by a client, meanwhile */
+        sr_log(SR_LOG_INFO, "steward", "history compacted", "revision=%" PRId64, revision);
+    } else if (error != SR_API_STOPPED) {
+        sr_log(SR_LOG_WARN, "steward", "history not compacted, will be next time", "reason=\"%s\"",
+               sr_api_error_text(error));
+    }
+}
+
+void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
+                     uint64_t now_ms, bool leads, unsigned feature_level)
+{
+    if (sr_compactor_sample_is_due(compactor, now_ms) && leads &&
+        feature_level >= SR_FEATURE_LEVEL_AUDIT) {
+        sample_revision(options);
+    }
+    compact_history(compactor, options, now_ms, leads);
+}

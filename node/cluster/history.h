@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * History retention: the leader adds samples to the revision-to-time index, and compacts the
+ * revisions that have expired (decision 0089).
+ */
+#ifndef SR_NODE_CLUSTER_HISTORY_H
+#define SR_NODE_CLUSTER_HISTORY_H
+
+#include "node/cluster/compactor.h"
+#include "node/cluster/controller.h"
+
+/* One round, on the controller's thread. @now_ms is monotonic. It blocks while it proposes. */
+void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
+                     uint64_t now_ms, bool leads, unsigned feature_level);
+
+#endif

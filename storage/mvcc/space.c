@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides whether the store has space for puts, and for audited reads (decision 0088).
+ *
+ *   limit = the least of: the quota, the size of LMDB's map, and file + free disk - reserve
+ *
+ * The limit is compared with the bytes in use, so free pages inside the file count as free space.
+ */
+#include <sys/statvfs.h>
+
+#include "base/check.h"
+#include "storage/mvcc/store_internal.h"
+
+/* The Raft log cannot use LMDB's free pages. So this fraction of the reserve must be free disk. */
+#define LOG_RESERVE_DIVISOR 4
+/* The fraction of the limit that is the default budget of the audit log. */
+#define AUDIT_BUDGET_DIVISOR 2
+
+static uint64_t read_bytes(const struct sr_gauge *gauge)
+{
+    return (uint64_t)sr_gauge_read(gauge);
+}
+
+bool sr_store_measure_disk(struct sr_store *store)
+{
+    struct statvfs vfs;
+
+    if (statvfs(store->options.dir, &vfs) != 0) {
+        return false;
+    }
+    sr_gauge_set(&store->metrics.disk_free_bytes, (int64_t)(vfs.f_bavail * vfs.f_frsize));
+    sr_gauge_set(&store->metrics.disk_size_bytes, (int64_t)(vfs.f_blocks * vfs.f_frsize));
+    return true;
+}
+
+static uint64_t size_limit(const struct sr_store *store)
+{
+    const struct sr_store_options *options = &store->options;
+    uint64_t limit =
+        read_bytes(&store->metrics.database_bytes) + read_bytes(&store->metrics.disk_free_bytes);
+    MDB_envinfo info;
+
+    sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
+    limit = limit > options->disk_reserve_bytes ? limit - options->disk_reserve_bytes : 0;
+    limit = limit < info.me_mapsize ? limit : info.me_mapsize;
+    return options->quota_bytes > 0 && options->quota_bytes < limit ? options->quota_bytes : limit;
+}
+
+void sr_store_refresh(struct sr_store *store)
+{
+    struct sr_store_metrics *metrics = &store->metrics;
+
+    sr_lmdb_enter(&store->lmdb);
+    sr_store_refresh_sizes(store);
+    if (!sr_store_measure_disk(store)) {
+        return;
+    }
+    uint64_t limit = size_limit(store);
+    uint64_t audit_budget = atomic_load(&store->audit_budget_bytes);
+    bool is_full = read_bytes(&metrics->in_use_bytes) > limit;
+    bool log_has_space = read_bytes(&metrics->disk_free_bytes) >=
+                         store->options.disk_reserve_bytes / LOG_RESERVE_DIVISOR;
+
+    sr_gauge_set(&metrics->limit_bytes, (int64_t)limit);
+    sr_gauge_set(&metrics->audit_budget_bytes,
+                 (int64_t)(audit_budget > 0 ? audit_budget : limit / AUDIT_BUDGET_DIVISOR));
+    atomic_store(&store->is_database_full, is_full);
+    atomic_store(&store->has_space, !is_full && log_has_space);
+}
+
+void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes)
+{
+    atomic_store(&store->audit_budget_bytes, bytes);
+}
+
+bool sr_store_audit_is_over_budget(const struct sr_store *store)
+{
+    return read_bytes(&store->metrics.audit_bytes) > read_bytes(&store->metrics.audit_budget_bytes);
+}
