@@ -65,9 +65,10 @@ static struct strongroom *new_client(void)
     if (client == NULL) {
         return NULL;
     }
-    struct sr_list *lists[] = {&client->active,  &client->sendable,    &client->delayed,
-                               &client->chores,  &client->completions, &client->spare,
-                               &client->keepers, &client->waiters,     &client->renewals};
+    struct sr_list *lists[] = {&client->active,    &client->sendable,    &client->delayed,
+                               &client->chores,    &client->completions, &client->spare,
+                               &client->keepers,   &client->waiters,     &client->renewals,
+                               &client->contenders};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
     }

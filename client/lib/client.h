@@ -73,6 +73,7 @@ struct strongroom {
     enum strongroom_code refusal; /* why call_begin gave NULL */
     uint64_t next_id;
     size_t stream_count;
+    struct sr_list contenders; /* asynchronous updates that have met a conflict (records.c) */
     struct sr_list keepers;
     struct sr_list renewals; /* calls that will start a keeper for a known lease */
     size_t keeper_count;

@@ -119,6 +119,10 @@ static void on_predecessor(struct call *call)
     } else if (call->result.record_count == 0) {
         call->result = (struct strongroom_result){
             .revision = call->result.revision, .lease = queue->lock.lease, .lock = &queue->lock};
+    } else if (call->result.records[0].lease == 0) {
+        call->result.advice = "choose a name with no records below it, such as locks/NAME";
+        call_fail(call, STRONGROOM_INVALID,
+                  "name: there is a record below it, which would block the lock forever");
     } else if ((call->flags & STRONGROOM_TRY) != 0) {
         call->result.advice = "try again later, or wait for it";
         call_fail(call, STRONGROOM_UNAVAILABLE, "somebody else holds the lock");

@@ -16,12 +16,13 @@
 #include "client/lib/routing.h"
 #include "proto/strongroom.pb-c.h"
 
-#define EVERY_ALERT_MS  40 /* in the first seconds of a trouble */
-#define LONG_ALERT_MS   3000
-#define EVERY_BUSY_MS   200  /* later; and a node that has calls of ours, or has no leader */
-#define EVERY_LEADER_MS 1000 /* while there are streams: it shows that their node is behind */
-#define EVERY_IDLE_MS   5000
-#define DEAD_MS         10000 /* beyond silence_ms */
+#define EVERY_ALERT_MS 40 /* in the first seconds of a trouble */
+#define LONG_ALERT_MS  3000
+#define EVERY_BUSY_MS  200 /* later; and a node that has calls of ours, or has no leader */
+#define EVERY_STREAM_MS                                                                            \
+    1000 /* a node with streams, and the leader, which shows that it is behind */
+#define EVERY_IDLE_MS 5000
+#define DEAD_MS       10000 /* beyond silence_ms */
 
 const struct method method_member_status = {"/strongroom.v1.Cluster/MemberStatus",
                                             &strongroom__v1__member_status_response__descriptor};
@@ -237,7 +238,7 @@ static void on_member_status(struct call *call)
     }
 }
 
-static uint64_t period_ms(const struct endpoint *endpoint)
+static uint64_t period_ms(struct endpoint *endpoint)
 {
     const struct strongroom *client = endpoint->client;
     if (!endpoint->node.is_probed) {
@@ -247,12 +248,14 @@ static uint64_t period_ms(const struct endpoint *endpoint)
         return client->now_ms - client->alert_since_ms < LONG_ALERT_MS ? EVERY_ALERT_MS
                                                                        : EVERY_BUSY_MS;
     }
-    bool is_idle = sr_list_is_empty(&endpoint->connection.calls) && routing_is_healthy(endpoint) &&
+    bool is_idle = !routing_has_calls_but(endpoint, CALL_STREAM) && routing_is_healthy(endpoint) &&
                    client->now_ms >= endpoint->node.shunned_until_ms;
     if (!is_idle) {
         return EVERY_BUSY_MS;
     }
-    return endpoint->node.is_leader && client->stream_count > 0 ? EVERY_LEADER_MS : EVERY_IDLE_MS;
+    bool has_streams = !sr_list_is_empty(&endpoint->connection.calls);
+    return has_streams || (endpoint->node.is_leader && client->stream_count > 0) ? EVERY_STREAM_MS
+                                                                                 : EVERY_IDLE_MS;
 }
 
 void probe_tick(struct endpoint *endpoint)

@@ -7,6 +7,10 @@
  * back. Otherwise the id is used up, and the first one never can. We do not go on under a new id,
  * which a second repeat would not know of. A request tag, which is a hash of the
  * arguments, tells the cluster that both transactions are the same write.
+ *
+ * Asynchronous calls that meet a conflict form a queue for each key, and only the first one tries
+ * again. Otherwise n concurrent appends would take about n * n / 2 transactions. Synchronous calls
+ * do not queue: their thread may be the one that has to dispatch the others.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -23,6 +27,8 @@
 #define FIRST_ENTRY    "00000000000000000001"
 
 struct change {
+    struct sr_list link; /* in client.contenders, or in no list */
+    struct call *call;
     struct key_range keys; /* the one that is read */
     /* Send the write for @current, whose version is 0 if there is none; or finish the call. */
     void (*write)(struct call *call, const struct strongroom_record *current);
@@ -77,6 +83,44 @@ static void read_current(struct call *call)
     }
 }
 
+/* The first queued change of the same key as @change, or NULL. */
+static struct change *first_contender(const struct change *change)
+{
+    sr_list_each (at, &change->call->client->contenders) {
+        struct change *other = sr_container(at, struct change, link);
+        if (other->keys.key.len == change->keys.key.len &&
+            memcmp(other->keys.key.data, change->keys.key.data, change->keys.key.len) == 0) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+static void leave_contenders(struct call *call)
+{
+    struct change *change = call->task;
+    bool was_first = first_contender(change) == change;
+    sr_list_remove(&change->link);
+    struct change *next = was_first ? first_contender(change) : NULL;
+    if (next != NULL && next->call->state == CALL_PARKED) {
+        call_finish(next->call);
+    }
+}
+
+static void on_first_conflict(struct call *call)
+{
+    struct change *change = call->task;
+    if (call->done != NULL) {
+        sr_list_append(&call->client->contenders, &change->link);
+        call->cleanup = leave_contenders;
+    }
+    if (call->done != NULL && first_contender(change) != change) {
+        call_park(call, NULL, CALL_NEVER, read_current);
+    } else {
+        read_current(call);
+    }
+}
+
 static void on_written(struct call *call)
 {
     struct change *change = call->task;
@@ -89,7 +133,7 @@ static void on_written(struct call *call)
         result->advice = "make the call again, as a new one";
         call_fail(call, STRONGROOM_TIMEOUT, "the call that is repeated had no effect");
     } else if (!result->succeeded && change->conflicts++ == 0) {
-        read_current(call);
+        on_first_conflict(call);
     } else if (!result->succeeded) {
         call_park(call, NULL,
                   call->client->now_ms + client_backoff_ms(call->client, change->conflicts - 2,
@@ -184,6 +228,8 @@ static void begin_change(struct call *call, struct strongroom_bytes key, struct 
         return;
     }
     *change = wanted;
+    change->call = call;
+    sr_list_init(&change->link);
     change->refused_at = -1;
     if (!make_tag(change)) {
         call_lacks_memory(call);

@@ -22,6 +22,7 @@
 #define SLOW_MS         100 /* a node that has answered no call for this long is probed */
 #define ALERT_MS        600
 #define LAST_ANSWERS_MS 30000
+#define RECONNECT_MS    5000 /* longer than an election */
 #define SHUN_MS         2000
 /* A stream stays through the moment in which its node has not heard of a new leader yet. */
 #define STREAM_PATIENCE_MS 150
@@ -249,7 +250,7 @@ static void move_calls(struct endpoint *from)
     }
 }
 
-static bool has_calls_but(struct endpoint *endpoint, unsigned traits)
+bool routing_has_calls_but(struct endpoint *endpoint, unsigned traits)
 {
     sr_list_each (at, &endpoint->connection.calls) {
         if (!call_has(call_of(at), traits)) {
@@ -257,6 +258,19 @@ static bool has_calls_but(struct endpoint *endpoint, unsigned traits)
         }
     }
     return false;
+}
+
+/* A configured address may be that of a load balancer, which leads a new connection to a ready
+ * node. */
+static bool should_reconnect(const struct endpoint *endpoint)
+{
+    const struct strongroom *client = endpoint->client;
+    bool should = endpoint->is_given && is_cut_off(endpoint) &&
+                  has_lasted(endpoint, endpoint->node.unhealthy_since_ms, RECONNECT_MS);
+    for (size_t i = 0; should && i < client->endpoint_count; i++) {
+        should = !routing_is_healthy(client->endpoints[i]);
+    }
+    return should;
 }
 
 static void look_after(struct endpoint *endpoint)
@@ -268,7 +282,7 @@ static void look_after(struct endpoint *endpoint)
         node->waiting_since_ms = 0;
     } else if (has_lasted(endpoint, node->waiting_since_ms, SLOW_MS)) {
         routing_alert(client);
-    } else if (node->waiting_since_ms == 0 && has_calls_but(endpoint, CALL_LONG)) {
+    } else if (node->waiting_since_ms == 0 && routing_has_calls_but(endpoint, CALL_LONG)) {
         node->waiting_since_ms = client->now_ms;
     }
     if (routing_is_healthy(endpoint) || !node->is_probed) {
@@ -283,9 +297,11 @@ static void look_after(struct endpoint *endpoint)
     probe_tick(endpoint);
     /* After GOAWAY there are no probes, and a stream would keep the connection for ever. */
     if (!connection_takes_calls(endpoint) &&
-        (!has_calls_but(endpoint, CALL_STREAM | CALL_PROBE) ||
+        (!routing_has_calls_but(endpoint, CALL_STREAM | CALL_PROBE) ||
          has_lasted(endpoint, node->quiet_since_ms, LAST_ANSWERS_MS))) {
         endpoint_fail(endpoint, "the node ended the connection");
+    } else if (should_reconnect(endpoint)) {
+        endpoint_fail(endpoint, trouble_of(endpoint));
     }
 }
 

@@ -23,5 +23,7 @@ void routing_shun(struct endpoint *endpoint);
 bool routing_is_healthy(const struct endpoint *endpoint);
 /* Fail @call with @what, and with all that is known to stand in its way. */
 void routing_fail(struct call *call, enum strongroom_code code, const char *what);
+/* Whether the connection of @endpoint has a call with none of @traits. */
+bool routing_has_calls_but(struct endpoint *endpoint, unsigned traits);
 
 #endif

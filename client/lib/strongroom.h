@@ -207,7 +207,8 @@ int64_t strongroom_lease_left_ms(struct strongroom *client, int64_t lease);
 
 /* Wait for the lock @name, first come, first served. It gets a lease of its own, of @ttl_seconds.
  * Result: lock. UNAVAILABLE with TRY, or TIMEOUT: count is 1 if another client holds the lock, and
- * 0 if the cluster did not respond. EXPIRED: the lease expired meanwhile, as in an outage. */
+ * 0 if the cluster did not respond. EXPIRED: the lease expired meanwhile, as in an outage.
+ * INVALID: there is a record without a lease below "@name/". */
 enum strongroom_code strongroom_acquire(struct strongroom *client, struct strongroom_bytes name,
                                         int64_t ttl_seconds,
                                         const struct strongroom_options *options,

@@ -30,6 +30,13 @@ def test_the_command_runs_as_without_us(sr):
     assert sr("range", "a/") == b""
 
 
+def test_records_below_the_name_are_no_holder(sr):
+    sr("put", "person/1/name", "Ann")
+    for option in (["--try"], []):
+        assert "record below it" in sr.fails(2, "lock", "person/1", *option, "--", "true")
+    wait_for(lambda: sr("range", "person/1/", "--count") == b"1\n", "the candidates' keys to go")
+
+
 def test_one_at_a_time(sr):
     def queue_has(count):
         wait_for(lambda: int(sr("range", "b/", "--count")) == count, "the queue")

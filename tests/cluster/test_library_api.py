@@ -6,7 +6,9 @@ STRONGROOM_LIBRARY_BUILD names another build for the programs alone, such as a s
 
 import os
 import pathlib
+import re
 import subprocess
+import urllib.request
 
 import pytest
 
@@ -27,6 +29,9 @@ def run(name, environment):
 def test_library_on_a_node(one_node, name):
     one_node.start()
     run(name, one_node.environment())
+    if name == "records":  # its 100 concurrent appends alone took several thousand without a queue
+        with urllib.request.urlopen(f"http://127.0.0.1:{one_node.nodes[0].admin_port}/metrics") as page:
+            assert int(re.search(rb'KV/Txn",code="OK"} (\d+)', page.read())[1]) < 2000
 
 
 @pytest.mark.parametrize("name", ["keys", "records"])

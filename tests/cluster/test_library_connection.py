@@ -3,11 +3,13 @@
 
 import contextlib
 import os
+import re
 import shutil
 import time
+import urllib.request
 
 import pytest
-from cluster import Cluster, Pki, wait_for
+from cluster import Cluster, Pki, free_port, to_yaml, wait_for
 from library_client import FAIL_FAST, PREFIX, SOAK, connect, identity
 from library_relay import Relay
 from test_users import ROOT, setup_users
@@ -39,6 +41,34 @@ def cut_off(relay):
     relay.lead_to(None)
     yield
     relay.lead_to(port)
+
+
+def test_a_quiet_watch_causes_few_probes(single, client):
+    def probes():
+        with urllib.request.urlopen(f"http://127.0.0.1:{single.nodes[0].admin_port}/metrics") as page:
+            return int(re.search(rb'calls_total{method="[\w./]+/MemberStatus",code="OK"} (\d+)', page.read())[1])
+
+    client.watch("quiet")
+    before, started = probes(), time.monotonic()
+    client.next(timeout_ms=3000, expect="TIMEOUT")
+    assert probes() - before <= 2 * (time.monotonic() - started)
+
+
+def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster):
+    lone, *others = cluster.nodes
+    cluster.wait_caught_up()
+    lone.kill()
+    # It starts again, but no peer link works in either direction.
+    lone.places = [{"name": other.name, "peer_address": f"127.0.0.1:{free_port()}"} for other in others]
+    config = lone.config()
+    config["peer"]["listen"] = f"127.0.0.1:{free_port()}"
+    lone.config_path.write_text(to_yaml(config) + "\n")
+    lone.start()
+    wait_for(lone.status, "the isolated node to start")
+    with Relay(lone.client_port) as balancer, connect(cluster, **balancer.config) as client:
+        client.status()
+        balancer.port = others[0].client_port  # for new connections only
+        client.put("k", "1")
 
 
 # ---- Connections that break ----

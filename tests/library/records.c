@@ -148,6 +148,25 @@ TEST(threads_lose_no_change)
     EXPECT(INVALID, journal_append, db, T("visits"), T("over the first"), NULL);
 }
 
+static void count_append(void *arg, const struct strongroom_result *result)
+{
+    atomic_int *counts = arg;
+    counts[result->code != STRONGROOM_OK]++;
+}
+
+/* tests/cluster/test_library_api.py counts the transactions. */
+TEST(asynchronous_appends_to_one_journal_take_turns)
+{
+    static atomic_int counts[2]; /* successes, failures */
+    for (int i = 0; i < 100; i++) {
+        EXPECT(OK, journal_append, db, T("turns"), T("x"),
+               WITH(.done = count_append, .arg = counts, .timeout_ms = 60000));
+    }
+    WAIT_UNTIL(counts[0] + counts[1] == 100);
+    assert_int_equal(counts[0], 100);
+    assert_int_equal(count_below("turns/"), 100);
+}
+
 TEST(a_repeat_gets_the_first_answer)
 {
     EXPECT(OK, counter_add, db, T("n"), 1, NULL);
@@ -185,6 +204,7 @@ int main(void)
         RUN(who_closes_leaves_the_queue),
         RUN(an_election_is_observed),
         RUN(threads_lose_no_change),
+        RUN(asynchronous_appends_to_one_journal_take_turns),
         RUN(a_repeat_gets_the_first_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
