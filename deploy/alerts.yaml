@@ -392,7 +392,7 @@ groups:
           description: "{{ $labels.member }} of {{ $labels.cluster }} will reject puts within three days if it keeps growing as in the last six hours."
           runbook_url: "docs/operations/alerts.md#strongroomdatabasefullsoon"
       - alert: StrongroomCompactionDenied
-        expr: increase(strongroom_grpc_calls_total{method="/etcdserverpb.KV/Compact", code="PermissionDenied"}[20m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        expr: increase(strongroom_compactions_denied_total[20m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         labels: {severity: warning}
         annotations:
           summary: A client may not compact.

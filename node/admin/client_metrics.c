@@ -157,4 +157,11 @@ void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_single(page, "logins_failed_total",
                          "Logins refused: wrong user or password, or locked.", SR_FAMILY_COUNTER,
                          (long long)failed);
+    /* Unlike its series of grpc_calls_total, this exists before the first denial. */
+    const struct sr_rpc_method_metrics *compact = sr_admin_method(node, "/etcdserverpb.KV/Compact");
+    sr_exposition_single(
+        page, "compactions_denied_total", "Compactions that a client was not permitted.",
+        SR_FAMILY_COUNTER,
+        compact == NULL ? 0
+                        : (long long)sr_counter_read(&compact->by_code[SR_GRPC_PERMISSION_DENIED]));
 }

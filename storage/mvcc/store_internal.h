@@ -98,14 +98,14 @@ struct sr_store {
     atomic_uint alarms;                     /* SR_ALARM_*, likewise */
     atomic_uint last_searches;              /* of the last batch */
     atomic_bool has_space;
-    atomic_bool is_database_full;        /* only compaction or more disk can make space */
-    _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
+    atomic_bool is_database_full; /* only compaction or more disk can make space */
     atomic_bool compaction_pending;
     /* The revision up to which versions may be gone. It is set before the transaction that removes
      * them commits. A view with an older compact revision may have lost versions, and is taken
      * again. */
     _Atomic int64_t compacting_to;
     _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
+    _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
     struct sr_store_metrics metrics;
 };
 

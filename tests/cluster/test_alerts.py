@@ -86,7 +86,7 @@ CASES = {
     "DiskFilling": (16, "disk_free_bytes", "14", "16", {"disk_size_bytes": "100"}),
     "DatabaseFilling": (6, "db_in_use_bytes", "81", "79", {"db_limit_bytes": "100"}),
     "DatabaseFullSoon": (70, "db_in_use_bytes", "0+3", "0+2", {"db_limit_bytes": "10000"}),
-    "CompactionDenied": (3, 'grpc_calls_total,method="/etcdserverpb.KV/Compact",code="PermissionDenied"', "1 2", "1", {}),
+    "CompactionDenied": (3, "compactions_denied_total", "0 1", "1", {}),
     "AuditBudget": (6, "audit_bytes", "81", "79", {"audit_budget_bytes": "100"}),
     "DescriptorsShort": (6, "process_open_fds", "91", "89", {"process_max_fds": "100"}),
 }

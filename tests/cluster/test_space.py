@@ -215,6 +215,12 @@ def test_the_kubernetes_recipe_permits_compaction_and_nothing_else(stack):  # no
     for key in ("/registry/pods/a", "compact_rev_key"):
         assert as_kubernetes("put", key, "1").returncode == 0
     assert "administrator" in as_kubernetes("compact", "2").stderr
+
+    def metrics():
+        with urllib.request.urlopen(f"http://127.0.0.1:{cluster.page_ports[1]}/metrics") as page:
+            return page.read().decode()
+
+    wait_for(lambda: "strongroom_compactions_denied_total 1\n" in metrics(), "the denial to be counted")
     assert cluster.root(*grant.split()).returncode == 0
     assert as_kubernetes("compact", "2").stdout.strip() == "compacted revision 2"
     for words in (("defrag",), ("member", "remove", "1"), ("get", "person/1"), ("user", "list")):
