@@ -105,7 +105,7 @@ cluster:
   # off-site. Left out: all it knows. docs/operations/upgrade-notes.md lists the levels.
   # feature_level: 7
 
-# The port for clients: gRPC over HTTP/2 over TLS 1.3. A certificate of the CA is required of them;
+# The port for clients: gRPC over HTTP/2 over TLS 1.3. By default they need a certificate of the CA;
 # its common name identifies them, or without one its SPIFFE ID, also in administrators and sealers.
 client:
   listen: 0.0.0.0:2379 # required
@@ -118,6 +118,9 @@ client:
     # crl: /etc/strongroom/tls/ca.crl
     # When a list has expired: refuse new connections with certificates of its CA, or only warn.
     crl_expired: refuse
+    # Client port only. With optional, a client without a certificate can log in with a password,
+    # and do nothing before that. It needs login.required. Read docs/operations/without-certificates.md.
+    client_certificates: required
   # Event loops, a thread each, 0 to 8. 0: one for two cores, at most 8.
   loops: 0
   # Open connections, 1 to 10000, of about 100 KiB each. More are closed at once. One host gets three

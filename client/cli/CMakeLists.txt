@@ -11,7 +11,7 @@ add_executable(strongroom
     recover.c remote.c remote_call.c restore.c restore_options.c restore_print.c role.c rotation.c settings.c
     everyone.c reload.c revocation.c seal.c unseal.c
     snapshot.c snapshot_print.c source.c status.c strongroom.c text.c txn.c user.c verify.c wait.c
-    watch.c)
+    watch.c proxy.c proxy_listener.c proxy_server.c dev_proxy.c)
 target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl

@@ -53,6 +53,7 @@ int command_completion(int argc, char **argv);
 int command_manual(int argc, char **argv);
 /* `strongroom import FILE`, which shares its help with the import of an etcd. */
 int command_import_records(int argc, char **argv, void (*print_help)(void));
+int command_proxy(int argc, char **argv);
 int command_dev(int argc, char **argv);
 int command_init(int argc, char **argv);
 int command_key(int argc, char **argv);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "client/cli/commands.h"
 #include "client/cli/dev_node.h"
+#include "client/cli/dev_proxy.h"
 #include "client/cli/dev_users.h"
 #include "client/cli/job.h"
 #include "client/cli/options.h"
@@ -28,6 +29,8 @@ struct dev {
     sigset_t blocked_before;
     uint64_t began_ns;
     struct dev_node node;
+    bool is_plaintext;
+    struct dev_proxy proxy;
 };
 
 struct variable {
@@ -50,6 +53,8 @@ static void print_help(void)
           "\n"
           "  --port N             the port for clients; 0 takes a free one. The default is 2379,\n"
           "                       or a free one if that is taken or there is a COMMAND\n"
+          "  --plaintext          put `strongroom proxy` on that port, for clients without TLS.\n"
+          "                       Every local user can then act as root\n"
           "  --audit              turn the audit log on; --audit-reads implies this\n" POLICY_HELP
           "  --user NAME=PREFIX   turn authentication on, and add a user that may read and write\n"
           "                       keys with this prefix; repeatable. Its certificate and key are\n"
@@ -68,6 +73,9 @@ static int set_option(struct dev *dev, int option)
                                   "--port: %s: no such port", optarg);
         }
         dev->settings.port = (int)port;
+        return EXIT_DONE;
+    case 't':
+        dev->is_plaintext = true;
         return EXIT_DONE;
     case 'a':
         dev->settings.policy.audit = true;
@@ -88,6 +96,7 @@ static int set_option(struct dev *dev, int option)
 static int parse_options(struct dev *dev, int argc, char **argv)
 {
     static const struct option options[] = {{"port", required_argument, NULL, 'p'},
+                                            {"plaintext", no_argument, NULL, 't'},
                                             {"audit", no_argument, NULL, 'a'},
                                             {"user", required_argument, NULL, 'u'},
                                             POLICY_OPTIONS,
@@ -251,6 +260,7 @@ static int run_command(struct dev *dev, const struct variable *variables)
 static int use_node(struct dev *dev)
 {
     const struct dev_node *node = &dev->node;
+    bool has_tls = !dev->is_plaintext;
     const struct variable variables[] = {
         {"STRONGROOM_ENDPOINTS", node->endpoint},
         {"STRONGROOM_CACERT", node->ca},
@@ -261,10 +271,10 @@ static int use_node(struct dev *dev)
         {"STRONGROOM_USER", NULL},
         {"STRONGROOM_PASSWORD", NULL},
         {"STRONGROOM_PASSWORD_FILE", NULL},
-        {"ETCDCTL_ENDPOINTS", node->endpoint},
-        {"ETCDCTL_CACERT", node->ca},
-        {"ETCDCTL_CERT", node->certificate},
-        {"ETCDCTL_KEY", node->private_key},
+        {"ETCDCTL_ENDPOINTS", has_tls ? node->endpoint : dev->proxy.listener.url},
+        {"ETCDCTL_CACERT", has_tls ? node->ca : NULL},
+        {"ETCDCTL_CERT", has_tls ? node->certificate : NULL},
+        {"ETCDCTL_KEY", has_tls ? node->private_key : NULL},
         {"ETCDCTL_USER", NULL},
         {"ETCDCTL_PASSWORD", NULL},
         {NULL, NULL},
@@ -280,6 +290,15 @@ static int use_node(struct dev *dev)
     return dev->command != NULL ? run_command(dev, variables) : serve(dev, variables);
 }
 
+static int start(struct dev *dev, struct sr_err *err)
+{
+    int port = dev->settings.port;
+    dev->settings.port = dev->is_plaintext ? DEV_PORT_FREE : port;
+    int status = dev_node_open(&dev->node, &dev->settings, err);
+    return status == SR_OK && dev->is_plaintext ? dev_proxy_open(&dev->proxy, &dev->node, port, err)
+                                                : status;
+}
+
 int command_dev(int argc, char **argv)
 {
     struct dev dev = {.settings.port = DEV_PORT_USUAL, .began_ns = sr_clock_monotonic_ns()};
@@ -289,8 +308,8 @@ int command_dev(int argc, char **argv)
         return code;
     }
     block_signals(&dev);
-    code = dev_node_open(&dev.node, &dev.settings, &err) == SR_OK ? use_node(&dev)
-                                                                  : report_no_start(&err);
+    code = start(&dev, &err) == SR_OK ? use_node(&dev) : report_no_start(&err);
+    dev_proxy_close(&dev.proxy);
     dev_node_close(&dev.node);
     return code;
 }

@@ -127,6 +127,12 @@ static void add_port(struct evidence *evidence, const struct tls_tables *tables,
                  port->n_versions > 0 ? evidence_texts(port->versions, port->n_versions)
                                       : json_pack("[s]", "no TLS"),
                  "suites", evidence_texts(port->suites, port->n_suites));
+    if (port->client_certificate_optional) {
+        evidence_say(evidence, EVIDENCE_ATTENTION,
+                     "%s accepts clients with a password and no certificate. Restrict which hosts "
+                     "can reach its client port.",
+                     member);
+    }
     for (size_t i = 0; i < port->n_chain; i++) {
         add_certificate(evidence, tables->certificates, name, port->chain[i]);
     }

@@ -54,6 +54,7 @@ const struct command commands[] = {
     {"auth", command_auth, "turn authentication on or off"},
     {"audit", command_audit, "search, export and verify the log of who did what"},
     {"profile", command_profile, "keep the settings for each cluster under a name"},
+    {"proxy", command_proxy, "connect local clients without TLS to the cluster"},
     {"dev", command_dev, "run a throw-away node, for development and tests"},
     {"init", command_init, "write the configuration, keys and certificates of a new cluster"},
     {"key", command_key, "list and change master keys, data keys and the archive secret"},

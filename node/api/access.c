@@ -85,6 +85,20 @@ enum sr_api_error service_identify(struct sr_service *service, const struct sr_c
     return SR_API_NONE;
 }
 
+enum sr_api_error service_admit_anonymous(struct sr_service *service, const struct sr_call *call)
+{
+    if (!call->is_anonymous) {
+        return SR_API_NONE;
+    }
+    Strongroom__Caller caller;
+    enum sr_api_error error = service_identify(service, call, &caller);
+    if (error == SR_API_NONE && !sr_access_record(service->access)->enabled) {
+        error = SR_API_USER_EMPTY;
+    }
+    *call->has_logged_in |= error == SR_API_NONE;
+    return error;
+}
+
 /* ---- What ---- */
 
 enum sr_api_error service_permits(struct sr_service *service, const struct sr_call *call,

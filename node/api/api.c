@@ -26,6 +26,27 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
     sr_call_fail(call, SR_GRPC_INTERNAL, text);
 }
 
+/* Whether @call may go on. If not, it has failed, or runs again when this node has caught up. */
+static bool admits(struct sr_service *service, struct sr_call *call,
+                   const struct service_method *method)
+{
+    enum sr_api_error error = service_admit_anonymous(service, call);
+    if (error == SR_API_NONE || method->run == service_authenticate) {
+        return true;
+    }
+    if (call->token[0] == 0) {
+        call->on_fail = NULL; /* not audited, like a failed handshake */
+        sr_call_fail_api(call, error);
+    } else if (method->run == service_watch) {
+        return true; /* it catches up by itself: watch_admits */
+    } else if ((method->also & STREAM) != 0) {
+        sr_call_fail_api(call, error); /* its message is not kept for a second try */
+    } else {
+        service_change_refuse(service, call, error);
+    }
+    return false;
+}
+
 static void make_call(struct sr_service *service, struct sr_call *call)
 {
     const struct service_method *method = service_method_of(call->path);
@@ -37,6 +58,10 @@ static void make_call(struct sr_service *service, struct sr_call *call)
     call->on_fail = service_audit_on_fail;
     call->on_fail_arg = service;
     service_access_catch_up(service);
+    if (!admits(service, call, method)) {
+        sr_arena_reset(&service->arena);
+        return;
+    }
     ProtobufCMessage *message = sr_message_unpack(method->request, &service->arena,
                                                   call->message.data, call->message.size, &err);
     enum sr_api_error error =
@@ -72,6 +97,14 @@ static bool on_message(void *arg, struct sr_call *call)
     struct service_stream *stream = call->stream;
     if (stream == NULL || stream->kind->message == NULL) {
         return true; /* it needs only the first one, as a unary call does */
+    }
+    if (call->is_anonymous && service_method_of(call->path)->run == service_lease_keep_alive) {
+        service_access_catch_up(service);
+        enum sr_api_error error = service_admit_anonymous(service, call);
+        if (error != SR_API_NONE) {
+            service_stream_fail(service, stream, error);
+            return true;
+        }
     }
     struct sr_err err = {0};
     ProtobufCMessage *message =

@@ -16,6 +16,9 @@ void service_access_catch_up(struct sr_service *service);
  * as what sr_access_user returns. */
 enum sr_api_error service_identify(struct sr_service *service, const struct sr_call *call,
                                    Strongroom__Caller *ret);
+/* A client without a certificate needs a valid token, even while authentication is off. A valid one
+ * gives its connection a regular slot. SR_API_NONE for every client that has a certificate. */
+enum sr_api_error service_admit_anonymous(struct sr_service *service, const struct sr_call *call);
 /* Whether the user of @call may read or write all keys from @key to @range_end. For streams, and
  * for keys that are not in the request. */
 enum sr_api_error service_permits(struct sr_service *service, const struct sr_call *call,

@@ -155,6 +155,9 @@ static void reply_token(struct sr_service *service, struct sr_call *call, uint64
     sr_token_make(service->logins->token_secret, number, token);
     Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
     response.token = token;
+    if (call->is_anonymous) {
+        *call->has_logged_in = true;
+    }
     service_reply(service, call, sr_store_revision(service->context->store), &response.base);
     sr_secret_wipe(token, sizeof(token));
 }

@@ -31,7 +31,7 @@
 #define ARGON2_PASSES_MAX 16
 
 #define THREADS           2
-/* Of what may wait, one certificate gets a quarter. */
+/* Of what may wait, one certificate gets a quarter. So do all clients without one, together. */
 #define WAITING_OF_ONE_MAX (SR_PASSWORDS_WAITING_MAX / 4)
 
 struct job {

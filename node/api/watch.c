@@ -144,7 +144,7 @@ static bool take_request(struct service_watches *watches, struct watch_stream *s
     struct sr_consensus_info info;
     sr_consensus_info(watches->service->context->consensus, &info);
     watches->term = info.term;
-    if (watch_is_blocked(stream, NULL)) {
+    if (!watch_admits(watches, stream) || watch_is_blocked(stream, NULL)) {
         return false;
     }
     switch (request->request_union_case) {

@@ -45,6 +45,7 @@ static void ask_again(struct sr_service *service, struct sr_call *call, uint64_t
     if (watch->first.size > 0) {
         watch_take_first(service->watches, watch);
     } else {
+        (void)watch_admits(service->watches, watch); /* the first request may have been empty */
         sr_call_resume(call);
     }
 }
@@ -64,6 +65,19 @@ static bool catch_up(struct sr_service *service, struct watch_stream *stream)
     pending->tag = 0;
     service_read_ask(service, pending);
     return true;
+}
+
+bool watch_admits(struct service_watches *watches, struct watch_stream *stream)
+{
+    if (!stream->stream.call->is_anonymous || stream->was_admitted) {
+        return true;
+    }
+    enum sr_api_error error = service_admit_anonymous(watches->service, stream->stream.call);
+    stream->was_admitted = error == SR_API_NONE;
+    if (error != SR_API_NONE && (stream->is_caught_up || !catch_up(watches->service, stream))) {
+        stream->denied = error;
+    }
+    return stream->was_admitted;
 }
 
 /* Begin a note for the audit log. Returns the user. */

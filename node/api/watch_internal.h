@@ -165,6 +165,9 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
 bool watch_lacks_audit(struct service_watches *watches, struct watch_stream *stream);
 /* If the token of @stream is no longer valid, set `denied`. Call it on every tick. */
 void watch_check_token(struct service_watches *watches, struct watch_stream *stream);
+/* Whether @stream may get any response: without a certificate, it needs a valid token. If not, it
+ * is denied, or waits for this node to catch up. */
+bool watch_admits(struct service_watches *watches, struct watch_stream *stream);
 /* If users, roles or permissions have changed, cancel what is not permitted any more. To be called
  * after a view was opened and before its events are sent. */
 void watch_check_users(struct service_watches *watches);

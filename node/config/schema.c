@@ -39,6 +39,7 @@ static const cyaml_strval_t truths[] = {
 #define FIELD_BOOL(of, name) CYAML_FIELD_ENUM(#name, BY_NAME, of, name, truths, COUNT(truths))
 
 static const cyaml_strval_t expiries[] = {{"refuse", false}, {"warn", true}};
+static const cyaml_strval_t requirements[] = {{"required", false}, {"optional", true}};
 
 static const cyaml_schema_field_t tls_fields[] = {
     CYAML_FIELD_STRING_PTR("certificate", REQUIRED, struct sr_config_tls, certificate, 1, TEXT_MAX),
@@ -47,6 +48,8 @@ static const cyaml_schema_field_t tls_fields[] = {
     CYAML_FIELD_STRING_PTR("crl", OPTIONAL, struct sr_config_tls, crl, 1, TEXT_MAX),
     CYAML_FIELD_ENUM("crl_expired", BY_NAME, struct sr_config_tls, crl_warns, expiries,
                      COUNT(expiries)),
+    CYAML_FIELD_ENUM("client_certificates", BY_NAME, struct sr_config_tls,
+                     client_certificate_optional, requirements, COUNT(requirements)),
     CYAML_FIELD_END};
 
 static const cyaml_schema_value_t url_value = {

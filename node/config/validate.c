@@ -254,6 +254,23 @@ static int check_loopback_listen(const struct sr_config_source *source, const ch
                : sr_config_refuse(source, err, field, "\"%s\" is not a loopback address", address);
 }
 
+static int check_client_certificates(const struct sr_config_source *source,
+                                     const struct sr_config *config, struct sr_err *err)
+{
+    static const char only_clients[] = "can be optional on the client port only";
+    if (config->peer.tls.client_certificate_optional) {
+        return sr_config_refuse(source, err, "peer.tls.client_certificates", only_clients);
+    }
+    if (config->admin.tls != NULL && config->admin.tls->client_certificate_optional) {
+        return sr_config_refuse(source, err, "admin.tls.client_certificates", only_clients);
+    }
+    if (config->client.tls.client_certificate_optional && !config->login.required) {
+        return sr_config_refuse(source, err, "client.tls.client_certificates",
+                                "can be optional only with login.required: true");
+    }
+    return SR_OK;
+}
+
 static int check_ports(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err)
 {
@@ -262,7 +279,8 @@ static int check_ports(const struct sr_config_source *source, const struct sr_co
         check_address(source, "admin.listen", config->admin.listen, err) ||
         check_loopback_listen(source, config->admin.loopback_listen, err) ||
         check_tls(source, "client", &config->client.tls, err) ||
-        check_tls(source, "peer", &config->peer.tls, err)) {
+        check_tls(source, "peer", &config->peer.tls, err) ||
+        check_client_certificates(source, config, err)) {
         return SR_INVALID;
     }
     if (config->admin.tls != NULL) {

@@ -20,31 +20,19 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/net/address.h"
+#include "node/net/blocking_internal.h"
 #include "node/net/stream_internal.h"
 #include "node/net/tls_internal.h"
 
-#define SLICE_MS 100
 /* How long to wait, at the end, until the other side has closed too. */
 #define GOODBYE_MS 1000
-
-struct sr_blocking {
-    int fd;
-    SSL *ssl;
-    struct sr_tls *tls; /* set when the handshake is done */
-    struct tls_review review;
-    const atomic_bool *stop;
-    bool is_broken;
-    char server_name[SR_HOST_TEXT_MAX];
-    char address[SR_ADDRESS_TEXT_MAX];
-};
 
 static uint64_t deadline_after(unsigned timeout_ms)
 {
     return sr_clock_monotonic_ns() / 1000000 + timeout_ms;
 }
 
-/* SR_OK, or why the connection must end now. */
-static int may_go_on(struct sr_blocking *blocking, struct sr_err *err)
+int blocking_check(struct sr_blocking *blocking, struct sr_err *err)
 {
     if (atomic_load(blocking->stop)) {
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
@@ -63,7 +51,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
                     struct sr_err *err)
 {
     for (;;) {
-        int status = may_go_on(blocking, err);
+        int status = blocking_check(blocking, err);
         if (status != SR_OK) {
             return status;
         }
@@ -74,7 +62,8 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
         }
         uint64_t left_ms = deadline_ms - now_ms;
         struct pollfd watched = {.fd = blocking->fd, .events = events};
-        int ready = poll(&watched, 1, left_ms < SLICE_MS ? (int)left_ms : SLICE_MS);
+        int ready =
+            poll(&watched, 1, left_ms < BLOCKING_SLICE_MS ? (int)left_ms : BLOCKING_SLICE_MS);
         if (ready > 0) {
             return SR_OK;
         }
@@ -84,10 +73,8 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
     }
 }
 
-/* An SSL call returned @done, which is not success. SR_OK: the socket is ready, try again.
- * Otherwise @err says why the call failed. */
-static int wait_or_explain(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
-                           struct sr_err *err)
+int blocking_wait_or_explain(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
+                             struct sr_err *err)
 {
     int failed = errno;
     int what = SSL_get_error(blocking->ssl, done);
@@ -214,7 +201,7 @@ static int shake_hands(struct sr_blocking *blocking, const struct sr_blocking_ta
         if (done == 1) {
             return sr_tls_check_peer(blocking->ssl, tls, blocking->server_name, err);
         }
-        status = wait_or_explain(blocking, done, deadline_ms, err);
+        status = blocking_wait_or_explain(blocking, done, deadline_ms, err);
     }
     return status;
 }
@@ -272,8 +259,8 @@ int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsig
         ERR_clear_error();
         int done = SSL_read_ex(blocking->ssl, (char *)out + filled, size - filled, &got);
         filled += got;
-        int status = done == 1 ? may_go_on(blocking, err)
-                               : wait_or_explain(blocking, done, deadline_ms, err);
+        int status = done == 1 ? blocking_check(blocking, err)
+                               : blocking_wait_or_explain(blocking, done, deadline_ms, err);
         if (status != SR_OK) {
             return status;
         }
@@ -295,8 +282,8 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
         ERR_clear_error();
         int done = SSL_write_ex(blocking->ssl, (const char *)data + sent, piece, &taken);
         sent += taken;
-        int status = done == 1 ? may_go_on(blocking, err)
-                               : wait_or_explain(blocking, done, deadline_ms, err);
+        int status = done == 1 ? blocking_check(blocking, err)
+                               : blocking_wait_or_explain(blocking, done, deadline_ms, err);
         if (status != SR_OK) {
             return status;
         }

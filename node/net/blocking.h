@@ -42,6 +42,11 @@ int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsig
 int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t size,
                       unsigned timeout_ms, struct sr_err *err);
 
+/* Copy bytes in both directions between @blocking and the nonblocking socket @fd, with one TLS
+ * record of buffer each way and no timeout. SR_OK: one side has closed. Other errors as above. Only
+ * sr_blocking_close may follow. The caller closes @fd. */
+int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err);
+
 /* As sr_stream_peer_has_dns_name and sr_stream_peer_address. */
 bool sr_blocking_has_dns_name(const struct sr_blocking *blocking, const char *name);
 const char *sr_blocking_address(const struct sr_blocking *blocking);

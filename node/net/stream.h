@@ -93,6 +93,9 @@ struct sr_blocking *sr_stream_detach(struct sr_stream *stream, const atomic_bool
  * have any characters, or else its SPIFFE ID (decision 0076). At most SR_ACTOR_BYTES_MAX
  * bytes. "" if it has none, or an ambiguous one. */
 const char *sr_stream_peer_name(const struct sr_stream *stream);
+/* Whether the other side of an open stream presented no certificate. Then its name and serial
+ * number are empty. */
+bool sr_stream_is_anonymous(const struct sr_stream *stream);
 /* Whether both sides have agreed on @protocol, by ALPN (RFC 7301). */
 bool sr_stream_speaks(const struct sr_stream *stream, const char *protocol);
 /* Whether the SAN of that certificate has the DNS name @name. Wildcards do not count; upper and

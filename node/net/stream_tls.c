@@ -150,7 +150,7 @@ static void take_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX +
 int stream_tls_verify(struct sr_stream *stream, struct sr_err *err)
 {
     int status = sr_tls_check_peer(stream->ssl, stream->tls, stream->server_name, err);
-    if (status == SR_OK) {
+    if (status == SR_OK && !sr_stream_is_anonymous(stream)) {
         take_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
     }
     return status;
@@ -161,8 +161,16 @@ const char *sr_stream_peer_name(const struct sr_stream *stream)
     return stream->peer_name;
 }
 
+bool sr_stream_is_anonymous(const struct sr_stream *stream)
+{
+    return SSL_get0_peer_certificate(stream->ssl) == NULL;
+}
+
 struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream)
 {
+    if (sr_stream_is_anonymous(stream)) {
+        return sr_bytes_of("");
+    }
     const ASN1_INTEGER *serial = X509_get0_serialNumber(SSL_get0_peer_certificate(stream->ssl));
     return (struct sr_bytes){ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial)};
 }

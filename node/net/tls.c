@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The rules of all connections. Nobody can turn off that both sides show a certificate. Each SSL
+ * The rules of all connections. Both sides present a certificate, except as tls.h says. Each SSL
  * object comes from the bundle that its port has at that moment, and knows its struct sr_tls.
  */
 #include "node/net/tls.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * TLS contexts, from which connections are made. They allow TLS 1.3 only (RFC 8446), and both sides
- * must show a certificate of the port's CA.
+ * must show a certificate of the port's CA, unless the port has client_certificate_optional.
  */
 #ifndef SR_NODE_NET_TLS_H
 #define SR_NODE_NET_TLS_H
@@ -19,6 +19,8 @@ struct sr_tls_files {
     const char *ca;          /* PEM: the trust anchors, roots or intermediates */
     const char *crl;         /* PEM: revocation lists of those CAs; NULL: none */
     bool crl_warns;          /* an expired list does not refuse all certificates of its CA */
+    /* Accept clients that present no certificate. One that is presented must still be valid. */
+    bool client_certificate_optional;
     /* What the other side expects of the certificate. Only sr_tls_bundle_faults uses these. */
     const char *member;       /* peer port: the member's name; otherwise NULL */
     char *const *client_urls; /* client port: where clients reach this node */

@@ -33,6 +33,9 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
         return sr_err_set(err, SR_CRYPTO, "TLS context: %s", sr_tls_take_reason());
     }
     sr_tls_set_rules(bundle->ctx);
+    if (bundle->files.client_certificate_optional) {
+        SSL_CTX_set_verify(bundle->ctx, SSL_VERIFY_PEER, NULL);
+    }
     int status = sr_tls_load_files(bundle->ctx, &bundle->files, err);
     if (status != SR_OK) {
         return status;
@@ -71,6 +74,7 @@ int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **
     bundle->files.ca = bundle->paths[2] = sr_strdup(files->ca);
     bundle->files.crl = bundle->paths[3] = files->crl == NULL ? NULL : sr_strdup(files->crl);
     bundle->files.crl_warns = files->crl_warns;
+    bundle->files.client_certificate_optional = files->client_certificate_optional;
     copy_names(bundle, files);
     stamp_files(bundle->paths, bundle->stamps); /* first, so that no change is missed */
     int status = read_bundle(bundle, err);
@@ -133,6 +137,7 @@ static bool are_same_certificates(STACK_OF(X509) * a, STACK_OF(X509) * b)
 bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bundle *b)
 {
     bool same = a->files.crl_warns == b->files.crl_warns &&
+                a->files.client_certificate_optional == b->files.client_certificate_optional &&
                 sk_X509_CRL_num(a->lists) == sk_X509_CRL_num(b->lists);
     for (int i = 0; same && i < sk_X509_CRL_num(a->lists); i++) {
         same = X509_CRL_match(sk_X509_CRL_value(a->lists, i), sk_X509_CRL_value(b->lists, i)) == 0;

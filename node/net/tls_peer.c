@@ -52,7 +52,7 @@ int sr_tls_explain(SSL *ssl, const char *server_name, struct sr_err *err)
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err)
 {
-    if (SSL_get0_peer_certificate(ssl) == NULL) {
+    if (SSL_get0_peer_certificate(ssl) == NULL && sr_tls_peer_verdict(ssl) != X509_V_OK) {
         return sr_err_set(err, SR_REFUSED, "TLS: the other side showed no certificate");
     }
     long verify = SSL_get_verify_result(ssl);

@@ -257,9 +257,20 @@ static bool has_anchor(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chai
     return found;
 }
 
+static bool accepts_anonymous(const struct sr_tls *tls)
+{
+    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
+    bool accepts = tls->is_server && bundle->files.client_certificate_optional;
+    sr_tls_bundle_free(bundle);
+    return accepts;
+}
+
 int sr_tls_peer_verdict(const SSL *ssl)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);
+    if (SSL_get0_peer_certificate(ssl) == NULL) {
+        return accepts_anonymous(tls) ? X509_V_OK : X509_V_ERR_CERT_UNTRUSTED;
+    }
     STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
     STACK_OF(X509) *resumed = NULL;
     if (chain == NULL) {

@@ -55,6 +55,8 @@ struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_
     call->call.path = "";
     call->call.token = "";
     call->call.actor = connection->actor;
+    call->call.is_anonymous = connection->is_anonymous;
+    call->call.has_logged_in = &connection->has_logged_in;
     call->call.client = (struct sr_bytes){connection->client, connection->client_size};
     call->call.started_ns = sr_clock_monotonic_ns();
     call->call.deadline_ns = UINT64_MAX;

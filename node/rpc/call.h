@@ -46,6 +46,10 @@ struct sr_call {
     uint8_t request_id[16];
     uint8_t request_tag[16];
     struct sr_bytes client; /* size u8 and serial number of its certificate, then its address */
+    bool is_anonymous;      /* the client presented no certificate, and actor is "" */
+    /* If is_anonymous: the service sets it after a valid password or token. Until then, the
+     * connection has only a guest's slot (node/net/guests.h). */
+    bool *has_logged_in;
     bool is_secret; /* set by the service: the request has a password, and its memory is wiped */
     void *state;    /* the service's own; NULL at first */
     void *stream;   /* likewise, for calls with several messages */

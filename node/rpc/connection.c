@@ -98,10 +98,10 @@ void rpc_connection_refuse(struct rpc_connection *connection, const char *reason
     rpc_connection_shut(connection, true);
 }
 
-/* The client has shown a certificate, so it is no guest any more. False: there is no place. */
+/* The client has presented a certificate or logged in. False: there is no slot for it. */
 static bool admit_connection(struct rpc_connection *connection)
 {
-    sr_check(!connection->admitted && connection->session == NULL);
+    sr_check(!connection->admitted);
     struct sr_rpc *rpc = connection->loop->rpc;
     const char *refusal = rpc_acceptor_refusal(rpc, connection->guest.host);
     sr_guests_leave(&connection->loop->guests, &connection->guest);
@@ -143,12 +143,8 @@ static void be_a_guest(struct rpc_connection *connection, uv_os_sock_t fd, uint1
 static void on_open(void *arg, struct sr_stream *stream)
 {
     struct rpc_connection *connection = arg;
-    if (!admit_connection(connection)) {
-        return;
-    }
-    const char *name = sr_stream_peer_name(stream);
-    if (strlen(name) > SR_ACTOR_BYTES_MAX) {
-        rpc_connection_refuse(connection, "the identity in its certificate is too long");
+    connection->is_anonymous = sr_stream_is_anonymous(stream);
+    if (!connection->is_anonymous && !admit_connection(connection)) {
         return;
     }
     rpc_note_client(connection, stream);
@@ -307,6 +303,9 @@ static void balance_reading(struct rpc_connection *connection)
 void rpc_connection_flush(struct rpc_connection *connection)
 {
     if (connection->closing || connection->session == NULL) {
+        return;
+    }
+    if (connection->has_logged_in && !connection->admitted && !admit_connection(connection)) {
         return;
     }
     rpc_request_refill(connection);

@@ -155,12 +155,14 @@ struct rpc_connection {
     struct rpc_http1 *http1;  /* between a client of HTTP/1.1 and the session; NULL: HTTP/2 */
     uint8_t first_bytes[4];   /* until there is a session */
     size_t first_size;
-    struct sr_guest guest; /* until its certificate is verified; guest.host stays valid */
-    bool admitted;         /* has a certificate, and counts against connections_max */
-    bool greeted;          /* the client's preface and SETTINGS have come */
-    bool closing;          /* sr_stream_close was called: nothing is read or sent any more */
-    bool paused;           /* not reading: see connection.c */
-    bool pinged;           /* we asked whether the client is still there */
+    struct sr_guest guest; /* until it is admitted; guest.host stays valid */
+    bool admitted;         /* has a certificate or a login; counts against connections_max */
+    bool is_anonymous;     /* these two as in struct sr_call */
+    bool has_logged_in;
+    bool greeted; /* the client's preface and SETTINGS have come */
+    bool closing; /* sr_stream_close was called: nothing is read or sent any more */
+    bool paused;  /* not reading: see connection.c */
+    bool pinged;  /* we asked whether the client is still there */
     enum rpc_drain drain;
     uint64_t drain_ns;    /* since when */
     uint64_t accepted_ns; /* monotonic */
@@ -258,7 +260,7 @@ struct rpc_loop {
 
     struct rpc_connection *connections;
     size_t connection_count;
-    struct sr_guests guests; /* connections without a certificate yet */
+    struct sr_guests guests; /* connections without a certificate or a login yet */
     struct rpc_connection *dirty;
     size_t open_calls;
     struct rpc_call *free_calls;

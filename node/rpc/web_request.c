@@ -32,6 +32,11 @@ static void answer_with_page(struct rpc_call *call)
     }
     struct sr_rpc_page page = {
         .path = path, .query = query == NULL ? "" : query, .status = 200, .type = "text/plain"};
+    /* Clients read /version to choose a protocol before they log in. */
+    if (call->call.is_anonymous && strcmp(path, "/version") != 0) {
+        rpc_web_answer_text(call, "403", "a client certificate is required\n");
+        return;
+    }
     bool is_there = handler->on_page != NULL && handler->on_page(handler->arg, &page);
     if (!is_there) {
         rpc_web_answer_text(call, "404", "404 page not found\n");

@@ -72,6 +72,12 @@ const char *sr_stream_peer_name(const struct sr_stream *self)
     return "fuzzer";
 }
 
+bool sr_stream_is_anonymous(const struct sr_stream *self)
+{
+    (void)self;
+    return false;
+}
+
 struct sr_bytes sr_stream_peer_serial(const struct sr_stream *self)
 {
     (void)self;

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * What blocking.c and blocking_relay.c share.
+ */
+#ifndef SR_NODE_NET_BLOCKING_INTERNAL_H
+#define SR_NODE_NET_BLOCKING_INTERNAL_H
+
+#include "node/net/address.h"
+#include "node/net/blocking.h"
+#include "node/net/tls_internal.h"
+
+#define BLOCKING_SLICE_MS 100
+
+struct sr_blocking {
+    int fd;
+    SSL *ssl;
+    struct sr_tls *tls; /* set when the handshake is done */
+    struct tls_review review;
+    const atomic_bool *stop;
+    bool is_broken;
+    char server_name[SR_HOST_TEXT_MAX];
+    char address[SR_ADDRESS_TEXT_MAX];
+};
+
+/* SR_OK, or why the connection must end now. */
+int blocking_check(struct sr_blocking *blocking, struct sr_err *err);
+/* An SSL call returned @done, which is not success. SR_OK: the socket is ready, try again.
+ * Otherwise @err says why the call failed. */
+int blocking_wait_or_explain(struct sr_blocking *blocking, int done, uint64_t deadline_ms,
+                             struct sr_err *err);
+
+#endif
