@@ -59,6 +59,7 @@ static int setup(void **state)
     loop->drain_reported = true;
     loop->guests.places = 1;
     rpc.connections_max = 1;
+    rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     loop->handler = (struct sr_rpc_handler){
         .on_call = on_call, .on_cancel = on_call, .on_mail = on_mail, .on_tick = on_tick};
     rpc_connection_open(loop, -1, 0);
