@@ -24,7 +24,8 @@
 
 #define SECOND_NS   UINT64_C(1000000000)
 #define CONNECT_MS  2000
-#define AVOID_NS    (10 * SECOND_NS) /* an endpoint that failed is tried last for this long */
+#define RETRY_MS    10000
+#define AVOID_NS    (10 * SECOND_NS) /* an endpoint that failed is skipped at first for this long */
 #define POLL_MS     100
 #define STACK_BYTES ((size_t)512 * 1024)
 
@@ -67,12 +68,13 @@ static void warn(struct proxy_server *server, const char *subject, const char *t
 /* ---- The thread of a connection ---- */
 
 /* False: @endpoint cannot be reached, and nothing was read from @fd. */
-static bool relay_to(struct proxy_server *server, struct endpoint *endpoint, int fd)
+static bool relay_to(struct proxy_server *server, struct endpoint *endpoint, int fd,
+                     unsigned timeout_ms)
 {
     const struct sr_blocking_target target = {.address = endpoint->address};
     struct sr_blocking *node = NULL;
     struct sr_err err = {0};
-    int status = sr_blocking_connect(&target, server->tls, &server->stop, CONNECT_MS, &node, &err);
+    int status = sr_blocking_connect(&target, server->tls, &server->stop, timeout_ms, &node, &err);
     bool is_connected = status == SR_OK;
     atomic_store(&endpoint->avoid_until_ns, is_connected ? 0 : sr_clock_monotonic_ns() + AVOID_NS);
     if (is_connected) {
@@ -86,23 +88,19 @@ static bool relay_to(struct proxy_server *server, struct endpoint *endpoint, int
     return is_connected;
 }
 
-/* Try each endpoint once, in rotation, and those that failed recently last. */
+/* Try the endpoints in rotation: first those without a recent failure, then all, with more time. */
 static void *serve_connection(void *arg)
 {
     struct connection *connection = arg;
     struct proxy_server *server = connection->server;
     size_t count = server->endpoint_count;
     size_t first = atomic_fetch_add(&server->next_endpoint, 1) % count;
-    bool is_tried[PROXY_ENDPOINTS_MAX] = {0};
     bool is_done = false;
     for (size_t i = 0; i < 2 * count && !is_done && !atomic_load(&server->stop); i++) {
-        size_t at = (first + i) % count;
-        struct endpoint *endpoint = &server->endpoints[at];
-        bool is_avoided =
-            i < count && sr_clock_monotonic_ns() < atomic_load(&endpoint->avoid_until_ns);
-        if (!is_tried[at] && !is_avoided) {
-            is_tried[at] = true;
-            is_done = relay_to(server, endpoint, connection->fd);
+        struct endpoint *endpoint = &server->endpoints[(first + i) % count];
+        bool is_retry = i >= count;
+        if (is_retry || sr_clock_monotonic_ns() >= atomic_load(&endpoint->avoid_until_ns)) {
+            is_done = relay_to(server, endpoint, connection->fd, is_retry ? RETRY_MS : CONNECT_MS);
         }
     }
     close(connection->fd);
