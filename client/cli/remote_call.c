@@ -154,7 +154,7 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
 static bool is_not_yet(const struct strongroom_result *answer)
 {
     return is_error(answer, SR_API_CLUSTER_UNKNOWN) || is_error(answer, SR_API_OFFSITE_UNKNOWN) ||
-           is_error(answer, SR_API_MEMBER_LEAVING);
+           is_error(answer, SR_API_MEMBER_LEAVING) || is_error(answer, SR_API_AUTH_PENDING);
 }
 
 /* One call, and its result. */

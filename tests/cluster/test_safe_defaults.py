@@ -30,6 +30,7 @@ class Initialized:
 
     def __init__(self, stack, *options):
         self.stack = stack
+        self.processes = {}
         self.made = run("init", "--name=r", "--out=r", *NODES, *options)
         assert self.made.returncode == 0, self.made.stderr
         self.ports = {port: free_port() for port in ("2379", "2380", "2381")}
@@ -45,6 +46,7 @@ class Initialized:
         with open(etc / "log", "w") as log:
             process = self.stack.enter_context(subprocess.Popen([STRONGROOMD, "--config", etc / "here"], stderr=log))
         self.stack.callback(process.kill)
+        self.processes[f"n{i}"] = process
 
     def start_all(self):
         """Returns as soon as one client port is open, before the cluster has a leader."""

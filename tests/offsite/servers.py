@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """MinIO, SeaweedFS, and rclone as S3 servers on loopback, with TLS. They have the interface of Ceph in
 ceph.py. Each is installed once from conda-forge, below the build directory."""
-import fcntl
 import json
 import os
 import pathlib
@@ -9,28 +8,9 @@ import shutil
 import subprocess
 import time
 
-import pytest
 from ceph import ACCESS_KEY, REGION, SECRET_KEY, answers, end_with_parent, free_port, make_certificates
+from conda import install
 from s3 import Client
-from target import BUILD
-
-
-def install(package, program):
-    """The path of @program from @package ("name=version"). Skips the test if it cannot be installed."""
-    prefix = BUILD / "tests" / "servers" / package.replace("=", "-")
-    prefix.parent.mkdir(parents=True, exist_ok=True)
-    with open(prefix.parent / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (prefix / "installed").exists():
-            if shutil.which("micromamba") is None:
-                pytest.skip(f"micromamba is not installed, and {package} comes from conda-forge")
-            shutil.rmtree(prefix, ignore_errors=True)
-            done = subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", package],
-                                  capture_output=True, text=True, timeout=600, check=False)
-            if done.returncode != 0:
-                pytest.skip(f"conda-forge has no {package} here: {done.stderr.strip()[-200:]}")
-            (prefix / "installed").touch()
-    return prefix / "bin" / program
 
 
 class Server:
