@@ -9,9 +9,9 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from cluster import PATIENCE_S, ROOT, free_port, wait_for
+from cluster import PATIENCE_S, free_port, wait_for
 from conda import install
-from runbook import blocks_of
+from runbook import blocks
 from test_safe_defaults import Initialized, openssl, run, stack  # noqa: F401
 
 # The programs have a loopback port with a certificate of their own making.
@@ -62,7 +62,7 @@ def request(url, body=None, headers=None, accepted=()):
 def test_kube_apiserver(stack):  # noqa: F811
     program = install("kubernetes-server=1.34", "kube-apiserver")
     store, port = Store(stack), free_port()
-    for line in blocks_of(ROOT / "docs/operations/kube-apiserver.md", "sh")[0].splitlines():
+    for line in blocks("kube-apiserver")[0].splitlines():
         store.do(line)
     openssl("ecparam -genkey -name prime256v1 -noout -out accounts.key")
     pathlib.Path("tokens").write_text("only-for-tests,admin,1,system:masters\n")

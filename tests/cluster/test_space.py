@@ -15,6 +15,7 @@ import pytest
 from cluster import PATIENCE_S, ROOT, wait_for
 from disk import MIB, Disk
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+from runbook import blocks
 from test_disk_full import EXCEEDED, admin, get, put, refuses_puts
 from test_failures import wait_equal
 from test_image import metric
@@ -22,7 +23,7 @@ from test_safe_defaults import Initialized, stack  # noqa: F401 (a fixture)
 from workload import Workload
 
 SMALL = {"memtable_bytes": MIB, "log_segment_bytes": MIB}
-DEFRAG = ("defrag", f"--command-timeout={PATIENCE_S}s")
+DEFRAG = [word for word in blocks("space")[0].split()[1:] if word != "--cluster"]  # the tests choose the members
 
 
 def start_alone(cluster, **storage):
