@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Every limit of the product, and the reason for its value. The code that enforces a limit decides
- * what happens there: it gives a clear error, or stops reading until there is room.
+ * what happens there: it gives a clear error, or stops reading until there is room. A node with
+ * little memory has lower values for some of them (proto/budgets.h).
  */
 #ifndef SR_PROTO_LIMITS_H
 #define SR_PROTO_LIMITS_H
@@ -95,14 +96,15 @@
  * peer port, 80 for the admin port, and the rest for the log, the state, snapshots, targets and
  * links. */
 #define SR_DESCRIPTORS_KEPT 704
-/* Open calls of one connection; more are refused with REFUSED_STREAM, which clients retry. */
-#define SR_STREAMS_PER_CONNECTION_MAX 4096
+/* Memory of all open calls, at about 3.5 KiB each. Beyond, new calls are rejected. */
+#define SR_CALL_BYTES_MAX ((size_t)512 * 1024 * 1024)
 /* Bytes of answers that wait in one connection. Beyond, its next calls wait. */
 #define SR_CONNECTION_WRITE_BYTES_MAX (4 * 1024 * 1024)
 /* Bytes of large requests of one connection that are not answered yet. Beyond, the HTTP/2 windows
  * of further ones stay shut. */
 #define SR_CONNECTION_BODY_BYTES_MAX (16 * 1024 * 1024)
-/* Request bodies that are arriving on all connections. Beyond, the slowest are refused. */
+/* Request bodies that are arriving on all connections. Beyond, the slowest are rejected, and
+ * beyond one and a half times as much, all but the smallest. */
 #define SR_BODY_BYTES_MAX ((size_t)256 * 1024 * 1024)
 /* Request bodies that are being served. Beyond, complete requests wait. This is less than
  * SR_PROPOSAL_BYTES_WAITING_MAX, at which they would be refused. */

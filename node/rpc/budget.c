@@ -20,6 +20,8 @@
 #define SECOND_NS UINT64_C(1000000000)
 /* Messages up to this size never wait for others to be served. Their number is bounded anyway. */
 #define FREE_BYTES ((size_t)4096)
+/* Messages up to this size are never rejected for lack of memory. */
+#define TINY_BYTES ((size_t)1024)
 /* How long a body may take before its rate is measured; less when others need the memory. */
 #define BODY_GRACE_NS    (30 * SECOND_NS)
 #define PRESSED_GRACE_NS (5 * SECOND_NS)
@@ -100,6 +102,16 @@ void rpc_budget_arrived(struct rpc_call *call, size_t size)
 {
     call->arriving_bytes += size;
     sr_gauge_add(&metrics_of(call)->arriving_bytes, (int64_t)size);
+}
+
+/* Flow control cannot hold back the first window of a stream, or one large message on each
+ * connection. So there is a hard limit above the budget. */
+bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
+{
+    bool is_arriving =
+        call->state == RPC_CALL_BODY || (call->is_stream && call->state == RPC_CALL_HANDED);
+    return is_arriving && call->arriving_bytes + size > TINY_BYTES &&
+           held(&metrics_of(call)->arriving_bytes) > SR_BODY_BYTES_MAX / 2 * 3;
 }
 
 bool rpc_budget_may_hand(const struct rpc_call *call)

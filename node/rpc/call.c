@@ -134,6 +134,7 @@ void rpc_call_free(struct rpc_call *call)
                            left == RPC_CALL_HANDED);
     }
     rpc_budget_answer(call, 0);
+    rpc_budget_close_call(call);
     sr_check(connection->answer_bytes >= call->reply_left);
     connection->answer_bytes -= call->reply_left;
     connection->answers_waiting -= call->reply_left > 0;

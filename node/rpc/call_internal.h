@@ -82,6 +82,7 @@ struct rpc_call {
     uint64_t began_ns;        /* since when its message may come, or its answer may go */
     uint64_t received_before; /* received_bytes of the connection at began_ns */
     bool unadmitted;          /* the rest of its window waits for room */
+    size_t call_bytes;        /* of the call itself (budget_calls.c) */
     size_t large_bytes;       /* size of a message beyond the first window, until it is answered */
     size_t arriving_bytes;    /* size of the message before the service has it */
     size_t served_bytes;      /* the same while the service has it */

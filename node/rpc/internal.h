@@ -76,6 +76,8 @@ void rpc_budget_expect(struct rpc_call *call);
 void rpc_budget_admit(struct rpc_connection *connection);
 /* @size more bytes of the message have come. */
 void rpc_budget_arrived(struct rpc_call *call, size_t size);
+/* Whether @size more bytes of the request are too many, so that the call must be rejected. */
+bool rpc_budget_overflows(const struct rpc_call *call, size_t size);
 /* Whether the service may have the complete message now. */
 bool rpc_budget_may_hand(const struct rpc_call *call);
 /* The message was compressed, and has @size bytes now. */
@@ -97,6 +99,13 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns);
 /* As sr_call_read and sr_call_gather. */
 bool rpc_call_read(struct sr_call *public_call);
 bool rpc_call_gather(struct sr_call *public_call, size_t size);
+
+/* ---- budget_calls.c: the memory of open calls ---- */
+
+/* Count a call whose headers are complete. False: it exceeds the budget, and was rejected. */
+bool rpc_budget_open_call(struct rpc_call *call, bool is_stream);
+/* The call is being freed. */
+void rpc_budget_close_call(struct rpc_call *call);
 
 /* ---- stream_response.c: answers of several messages ---- */
 
@@ -175,6 +184,7 @@ struct rpc_connection {
     struct rpc_call *last_call;
     struct rpc_call *receiving; /* whose header block is arriving */
     size_t call_count;
+    size_t call_bytes;       /* sum over the calls */
     size_t ready_count;      /* calls in READY */
     size_t large_bytes;      /* sum over the calls; at most SR_CONNECTION_BODY_BYTES_MAX, or one */
     size_t unadmitted_count; /* calls whose window waits for room */

@@ -21,6 +21,9 @@
 /* Fewer answers than this never hold back further calls, however large they are. So one slow
  * download does not stop everything else on its connection. */
 #define ANSWERS_WAITING_MIN 4
+/* What a call adds to unheard_bytes. Even a rejected call stays until its error is sent, so a
+ * client that does not read is paused after a few thousand, however small their frames are. */
+#define UNHEARD_CALL_BYTES 256
 
 int rpc_request_begin(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
@@ -31,23 +34,28 @@ int rpc_request_begin(nghttp2_session *session, const nghttp2_frame *frame, void
     }
     struct rpc_call *call = rpc_call_new(connection, frame->hd.stream_id);
     connection->receiving = call;
+    connection->unheard_bytes += connection->unheard_bytes > 0 ? UNHEARD_CALL_BYTES : 0;
     nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, call);
     return 0;
+}
+
+static bool is_stream(const struct rpc_call *call)
+{
+    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
+    return handler->is_stream != NULL && handler->is_stream(handler->arg, call->call.path);
 }
 
 static void headers_complete(struct rpc_call *call)
 {
     sr_check(call->state == RPC_CALL_HEADERS);
     call->connection->receiving = NULL;
-    if (rpc_request_refuse_headers(call)) {
+    if (!rpc_budget_open_call(call, is_stream(call)) || rpc_request_refuse_headers(call)) {
         return;
     }
     call->state = RPC_CALL_BODY;
     call->began_ns = call->call.started_ns;
     call->received_before = call->connection->received_bytes;
-    const struct sr_rpc_handler *handler = &call->connection->loop->handler;
-    call->is_stream =
-        handler->is_stream != NULL && handler->is_stream(handler->arg, call->call.path);
+    call->is_stream = is_stream(call); /* the path of a JSON call is that of its method by now */
     if (call->is_stream) {
         rpc_metrics_start_stream(&call->connection->loop->rpc->metrics, call->call.path);
     }
@@ -147,10 +155,23 @@ static void message_complete(struct rpc_call *call)
     hand_over(call);
 }
 
+/* Searches from the newest call, because thousands of watches may come before. */
+static struct rpc_call *oldest_ready(const struct rpc_connection *connection)
+{
+    struct rpc_call *oldest = NULL;
+    size_t left = connection->ready_count;
+    for (struct rpc_call *call = connection->last_call; call != NULL && left > 0;
+         call = call->previous) {
+        left -= call->state == RPC_CALL_READY;
+        oldest = call;
+    }
+    return oldest;
+}
+
 void rpc_request_dispatch_ready(struct rpc_connection *connection)
 {
     struct rpc_call *next = NULL;
-    for (struct rpc_call *call = connection->first_call;
+    for (struct rpc_call *call = oldest_ready(connection);
          call != NULL && connection->ready_count > 0 && !is_full_of_answers(connection);
          call = next) {
         next = call->next;
@@ -225,7 +246,10 @@ int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
     struct rpc_connection *connection = user_data;
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
     connection->received_bytes += size;
-    if (call != NULL && call->is_stream) {
+    if (call != NULL && rpc_budget_overflows(call, size)) {
+        rpc_call_refuse(call, sr_api_error_code(SR_API_TOO_MANY_REQUESTS),
+                        sr_api_error_text(SR_API_TOO_MANY_REQUESTS));
+    } else if (call != NULL && call->is_stream) {
         rpc_stream_take(call, data, size);
     } else if (call != NULL && call->state == RPC_CALL_BODY && call->json != NULL) {
         rpc_web_take(call, data, size);

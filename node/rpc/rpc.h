@@ -118,6 +118,7 @@ struct sr_rpc_metrics {
     struct sr_counter accepted;
     struct sr_counter refused; /* no place, or no file descriptor */
     struct sr_counter failed_handshakes;
+    struct sr_gauge call_bytes;     /* open calls, without their messages */
     struct sr_gauge arriving_bytes; /* requests that the service does not have yet */
     struct sr_gauge served_bytes;   /* requests that it has, without reads */
     struct sr_gauge read_bytes;     /* reads that it has; they may take long */

@@ -12,14 +12,16 @@
  * attack (CVE-2023-44487). Cancelled calls are resets, too, so the limit is high. */
 #define RESETS_BURST      4096
 #define RESETS_PER_SECOND 1024
-/* How many odd frames nghttp2 accepts, in a burst and then in each second. Calls beyond
- * SR_STREAMS_PER_CONNECTION_MAX are odd, too. The limit is high: it is only for clients that never
- * stop, because we stop reading from a client that does not read. */
+/* How many odd frames nghttp2 accepts, in a burst and then in each second. The limit is high: it is
+ * only for clients that never stop, because we stop reading from a client that does not read. */
 #define ODDITIES_BURST      65536
 #define ODDITIES_PER_SECOND 8192
 /* How many answers to PING and SETTINGS may wait when the client does not read. */
 #define ACKS_WAITING_MAX 1000
 #define SETTINGS_MAX     32
+/* More streams than the memory budget admits (budget_calls.c). At the advertised limit, clients
+ * queue their calls without an error, so they must never reach it. */
+#define STREAMS_ADVERTISED (1 << 20)
 
 const uint8_t rpc_drain_ping[8] = {'s', 'r', '-', 'd', 'r', 'a', 'i', 'n'};
 
@@ -93,7 +95,7 @@ static void set_callbacks(nghttp2_session_callbacks *callbacks)
 static int submit_settings(nghttp2_session *session)
 {
     static const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, SR_STREAMS_PER_CONNECTION_MAX},
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, STREAMS_ADVERTISED},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, RPC_STREAM_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, SR_HEADER_BYTES_MAX},
     };

@@ -53,6 +53,7 @@ static int setup(void **state)
     memset(&rpc, 0, sizeof(rpc));
     atomic_store(&rpc.metrics.methods[0].path, "other");
     rpc.loop_count = 1;
+    rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     rpc.acceptor.fd = -1;
     rpc.acceptor.reserve_fd = -1;
     assert_int_equal(rpc_loop_init(loop, &rpc, &err), SR_OK);
@@ -268,7 +269,7 @@ static void deaf_client(void **state)
         assert_true(fed < (size_t)1024 * 1024);
     }
     assert_true(fake_stream.paused);
-    assert_true(loop->open_calls <= SR_STREAMS_PER_CONNECTION_MAX);
+    assert_true(loop->open_calls <= 4096);
     assert_true(fake_stream.out.size < (size_t)512 * 1024);
 
     /* It begins to read: everything is told, and the reading goes on. */
@@ -368,6 +369,69 @@ static void answers_that_nobody_takes_make_room(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.answer_bytes), SR_ANSWER_BYTES_MAX);
 }
 
+/* Small messages bypass flow control, so they are rejected far above the budget. */
+static void bodies_have_a_hard_limit(void **state)
+{
+    (void)state;
+    begin_request(true);
+    sr_gauge_add(&rpc.metrics.arriving_bytes, 2 * (int64_t)SR_BODY_BYTES_MAX);
+    begin_message(60000, 40000);
+    assert_false(is_body_open());
+    assert_false(fake_stream.closed);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 2 * SR_BODY_BYTES_MAX);
+}
+
+static bool opens_streams;
+
+static bool is_stream_path(void *arg, const char *path)
+{
+    (void)arg;
+    (void)path;
+    return opens_streams;
+}
+
+/* Begin @count more calls. Returns how many of them stay open. */
+static size_t open_calls(uint32_t *id, size_t count)
+{
+    static const uint8_t headers[] = "\x83\x87\x84\x0f\x10\x10"
+                                     "application/grpc";
+    uint8_t frame[9 + sizeof(headers) - 1] = {
+        [2] = sizeof(headers) - 1, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS};
+    size_t before = loop->open_calls;
+    memcpy(frame + 9, headers, sizeof(headers) - 1);
+    for (size_t i = 0; i < count; i++) {
+        sr_put_u32(frame + 5, *id += 2);
+        sr_buf_clear(&fake_stream.out);
+        receive(frame, sizeof(frame));
+    }
+    return loop->open_calls - before;
+}
+
+static void open_calls_are_bounded_by_memory(void **state)
+{
+    uint32_t id = 1;
+    (void)state;
+    loop->handler.is_stream = is_stream_path;
+    opens_streams = true;
+    begin_request(true);
+    sr_gauge_add(&rpc.metrics.call_bytes, (int64_t)SR_CALL_BYTES_MAX); /* of other connections */
+    assert_int_equal(open_calls(&id, 20), 15);
+    uint64_t rejected = 0;
+    for (size_t i = 0; i < SR_RPC_METHODS_MAX; i++) {
+        rejected += sr_counter_read(&rpc.metrics.methods[i].by_code[SR_GRPC_RESOURCE_EXHAUSTED]);
+    }
+    assert_int_equal(rejected, 5);
+    sr_gauge_add(&rpc.metrics.call_bytes, -(int64_t)SR_CALL_BYTES_MAX / 8);
+    assert_int_equal(open_calls(&id, 1), 0);
+    opens_streams = false;
+    assert_int_equal(open_calls(&id, 1), 1);
+    sr_gauge_add(&rpc.metrics.call_bytes, -(int64_t)SR_CALL_BYTES_MAX / 8 * 7);
+    opens_streams = true;
+    assert_int_equal(open_calls(&id, 5000), 5000);
+    rpc_connection_shut(loop->connections, true);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.call_bytes), 0);
+}
+
 static char served[8]; /* the messages of one letter, in their order */
 
 static bool put_off_capitals(void *arg, const char *path, struct sr_bytes message)
@@ -432,6 +496,8 @@ int main(void)
         TEST(slow_head_of_http1),
         TEST(slow_body),
         TEST(stuck_bodies_make_room),
+        TEST(bodies_have_a_hard_limit),
+        TEST(open_calls_are_bounded_by_memory),
         TEST(answers_that_nobody_takes_make_room),
         TEST(calls_that_are_put_off_keep_their_order),
     };
