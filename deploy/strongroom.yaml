@@ -10,6 +10,11 @@ name: n1
 # when missing; its parent directory must exist. One node, one directory.
 data_dir: /var/lib/strongroom
 
+# The memory that the node derives its budgets from, at least 256 MiB (docs/operations/sizing.md).
+# The default, and the upper bound, is the limit of its cgroup or the memory of the machine. Below
+# 3 GiB, it also caps client.connections_max, storage.memtable_bytes, and storage.unindexed_entries.
+# memory_limit_bytes: 268435456
+
 # The master key (KEK) that wraps the node's keyring: 32 bytes, or 64 hexadecimal digits as
 # `strongroom keygen` writes them. As with all secrets here, only its owner may be able to
 # read it, or root and the group that root gave it to, as Kubernetes mounts secrets (mode 0440);

@@ -21,6 +21,7 @@
 #include "node/clock_check.h"
 #include "node/cluster/join.h"
 #include "node/crash.h"
+#include "node/memory.h"
 #include "node/net/descriptors.h"
 #include "node/net/tls_heap.h"
 #include "node/node.h"
@@ -252,6 +253,7 @@ static void log_reminders(const struct sr_config *config)
 static int run_node(struct sr_config *config)
 {
     struct sr_err err = {0};
+    sr_memory_configure(config->memory_limit_bytes);
     sr_systemd_notify("STATUS=joining the cluster");
     if (sr_join(config, &err) != SR_OK) {
         sr_sealed_answer(&err);

@@ -6,7 +6,6 @@
 #include "node/storage.h"
 
 #include <inttypes.h>
-#include <uv.h>
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -14,6 +13,7 @@
 #include "node/datadir/install.h"
 #include "node/datadir/scrub_file.h"
 #include "node/datadir/suspect.h"
+#include "proto/budgets.h"
 #include "proto/level.h"
 #include "storage/state/backups.h"
 #include "storage/state/cluster.h"
@@ -32,13 +32,6 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
     }
     return sr_err_set(err, SR_REFUSED, "cluster.feature_level is %u, but the cluster acts at %u",
                       level, needed);
-}
-
-static uint64_t memory_bytes(void)
-{
-    uint64_t limit = uv_get_constrained_memory(); /* of a container; 0: none */
-    uint64_t total = uv_get_total_memory();
-    return limit > 0 && limit < total ? limit : total;
 }
 
 /* The opens have checked all pages and all segments. That leaves the records. */
@@ -65,11 +58,12 @@ static struct sr_install_options options_of(const struct sr_config *config,
         .member_id = dir->member_id,
         .must_exist = dir->started,
         .check_bytes_max = check_bytes_max,
-        .memory_bytes = memory_bytes(),
+        .memory_bytes = sr_budgets_memory(),
         .map_bytes = config->storage.map_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
-        .index_buffer_entries_max = config->storage.unindexed_entries,
-        .memtable_bytes_max = config->storage.memtable_bytes,
+        .index_buffer_entries_max =
+            sr_budget_cap(SR_BUDGET_INDEX_BUFFER, config->storage.unindexed_entries),
+        .memtable_bytes_max = sr_budget_cap(SR_BUDGET_MEMTABLE, config->storage.memtable_bytes),
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .quota_bytes = config->storage.quota_bytes,
         .feature_level = config->cluster.feature_level,

@@ -73,7 +73,8 @@ enum sr_grpc_code {
     X(KEY_TOO_LONG, INVALID_ARGUMENT,                                                              \
       "strongroom: key is longer than 32768 bytes, the longest that can be stored")                \
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                                      \
-      "strongroom: response is larger than 256 MiB: ask for it in pages, with limit")              \
+      "strongroom: response is larger than 256 MiB or a quarter of the node's memory: "            \
+      "ask for it in pages, with limit")                                                           \
     X(TXN_TOO_LONG, INVALID_ARGUMENT,                                                              \
       "strongroom: a transaction that writes may look at 250000 keys: read ranges outside of it")  \
     X(ANSWER_FORGOTTEN, ALREADY_EXISTS,                                                            \

@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "node/api/auth.h"
 #include "node/api/internal.h"
+#include "proto/budgets.h"
 #include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/mvcc/leases.h"
@@ -288,7 +289,9 @@ static void read_first(struct sr_service *service, struct sr_list *list, struct 
     struct sr_err err = {0};
     int status = read_slice(pending, view, &error, &err);
     size_t held = status == SR_OK || status == SR_AGAIN ? held_bytes(pending) : 0;
-    if (held > SERVICE_COPIED_BYTES_MAX && !sr_call_gather(pending->call, held)) {
+    if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would wait forever */
+        service_pending_fail(service, pending, SR_API_RESPONSE_TOO_LARGE);
+    } else if (held > SERVICE_COPIED_BYTES_MAX && !sr_call_gather(pending->call, held)) {
         service->lacks_room = true; /* until the next tick */
         stall_read(service, pending);
     } else if (status == SR_OK && pending->kind == SERVICE_WEIGHT) {

@@ -5,6 +5,7 @@
  */
 #include "node/api/audit.h"
 #include "node/api/watch_internal.h"
+#include "proto/budgets.h"
 #include "proto/message.h"
 #include "storage/keys/seal.h"
 
@@ -56,10 +57,10 @@ static bool is_empty(const struct sr_interval *interval)
 static bool has_room(const struct service_watches *watches, const struct sr_interval *interval)
 {
     const struct sr_watch_metrics *metrics = watches->service->context->watch_metrics;
-    return sr_gauge_read(&metrics->watchers) < SR_WATCHERS_MAX &&
+    return sr_gauge_read(&metrics->watchers) < (int64_t)sr_budget(SR_BUDGET_WATCHERS) &&
            sr_gauge_read(&metrics->key_bytes) +
                    (int64_t)(interval->begin.size + interval->end.size) <=
-               SR_WATCHED_KEYS_BYTES_MAX;
+               (int64_t)sr_budget(SR_BUDGET_WATCHED_KEYS);
 }
 
 static bool create_watcher(struct service_watches *watches, struct watch_stream *stream,

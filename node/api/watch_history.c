@@ -9,6 +9,7 @@
  */
 #include "base/log.h"
 #include "node/api/watch_internal.h"
+#include "proto/budgets.h"
 
 /* A message is full after so many revisions, as in etcd, or bytes. */
 #define REVISIONS_MAX 1000
@@ -115,7 +116,8 @@ static void keep_body(struct slice *slice, struct sr_feed_place next)
 {
     struct service_watches *watches = slice->watches;
     struct watcher *watcher = slice->watcher;
-    if (slice->body.size > SR_RESPONSE_BYTES_MAX) {
+    if (slice->body.size > SR_RESPONSE_BYTES_MAX ||
+        slice->body.size > sr_budget(SR_BUDGET_RESPONSES)) {
         watcher_give_up(watches, watcher, 0,
                         "strongroom: one revision has more events than a message can hold: "
                         "ask for fragments");

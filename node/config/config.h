@@ -38,7 +38,8 @@ struct sr_config_member {
 struct sr_config {
     char *name; /* this node's own; one of cluster.members has it */
     char *data_dir;
-    char *kek_file; /* exactly one of these three is not NULL: see sr_config_kek */
+    uint64_t memory_limit_bytes; /* 0, the default: that of the cgroup or the machine */
+    char *kek_file;              /* exactly one of these three is not NULL: see sr_config_kek */
     char *kek_command;
     char *kek_credential;
     struct { /* when keys change by themselves; 0: never */

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "node/config/validate.h"
+#include "proto/budgets.h"
 #include "proto/level.h"
 
 #define KIB UINT64_C(1024)
@@ -36,6 +37,7 @@ struct number {
 /* clang-format on */
 
 static const struct number numbers[] = {
+    NUMBER(memory_limit_bytes, SR_MEMORY_BYTES_MIN, 64 * TIB, 0),
     NUMBER(keys.master_age_ms, 0, 36500 * DAY, 365 * DAY),
     NUMBER(keys.master_check_ms, 0, 365 * DAY, 300000),
     NUMBER(keys.data_age_ms, 0, 36500 * DAY, 365 * DAY),

@@ -265,6 +265,7 @@ static const cyaml_schema_field_t offsite_fields[] = {
 static const cyaml_schema_field_t config_fields[] = {
     CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config, name, 1, TEXT_MAX),
     CYAML_FIELD_STRING_PTR("data_dir", REQUIRED, struct sr_config, data_dir, 1, TEXT_MAX),
+    CYAML_FIELD_UINT("memory_limit_bytes", IF_GIVEN, struct sr_config, memory_limit_bytes),
     CYAML_FIELD_STRING_PTR("kek_file", OPTIONAL, struct sr_config, kek_file, 1, TEXT_MAX),
     CYAML_FIELD_STRING_PTR("kek_command", OPTIONAL, struct sr_config, kek_command, 1, TEXT_MAX),
     CYAML_FIELD_STRING_PTR("kek_credential", OPTIONAL, struct sr_config, kek_credential, 1,

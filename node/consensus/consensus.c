@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/consensus/loop.h"
+#include "proto/budgets.h"
 #include "proto/level.h"
 #include "proto/limits.h"
 
@@ -317,7 +318,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
     size_t bytes = proposal->command.size;
     size_t count = atomic_fetch_add(&consensus->proposals_waiting, 1);
     size_t total = atomic_fetch_add(&consensus->proposal_bytes_waiting, bytes);
-    if (count >= SR_PROPOSALS_WAITING_MAX || total + bytes > SR_PROPOSAL_BYTES_WAITING_MAX ||
+    if (count >= SR_PROPOSALS_WAITING_MAX || total + bytes > sr_budget(SR_BUDGET_PROPOSALS) ||
         atomic_load(&consensus->stopping)) {
         atomic_fetch_sub(&consensus->proposals_waiting, 1);
         atomic_fetch_sub(&consensus->proposal_bytes_waiting, bytes);

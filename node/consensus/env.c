@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/consensus/loop.h"
+#include "proto/budgets.h"
 #include "proto/command.h"
 
 void sr_consensus_fail(void *arg, const struct sr_err *err)
@@ -126,8 +127,8 @@ static void env_apply_backlog(void *arg, size_t *ret_entries, size_t *ret_bytes)
 {
     struct sr_consensus *consensus = arg;
     sr_applier_backlog(consensus->applier, ret_entries, ret_bytes);
-    atomic_store(&consensus->is_backed_up,
-                 *ret_entries > SR_APPLY_ENTRIES_MAX / 2 || *ret_bytes > SR_APPLY_BYTES_MAX / 2);
+    atomic_store(&consensus->is_backed_up, *ret_entries > SR_APPLY_ENTRIES_MAX / 2 ||
+                                               *ret_bytes > sr_budget(SR_BUDGET_APPLY) / 2);
 }
 
 static uint64_t env_durable_index(void *arg)

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "node/net/address.h"
 #include "node/peer/peers_internal.h"
+#include "proto/budgets.h"
 #include "proto/level.h"
 
 static int check_member(const struct sr_peers_options *options, size_t index, struct sr_err *err)
@@ -218,7 +219,7 @@ bool sr_peers_send(struct sr_peers *peers, uint64_t member, const Strongroom__En
     struct sr_buf *out = NULL;
     if (outgoing->state == OUTGOING_UP &&
         sr_stream_pending(outgoing->stream) + outgoing->handover.held.size <
-            SR_PEER_WRITE_BYTES_MAX) {
+            sr_budget(SR_BUDGET_PEER_WRITES)) {
         out = outgoing->handover.state >= HANDOVER_DRAINING ? &outgoing->handover.held
                                                             : sr_stream_gather(outgoing->stream);
     }

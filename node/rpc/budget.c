@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/rpc/http1.h"
+#include "proto/budgets.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 /* Messages up to this size never wait for others to be served. Their number is bounded anyway. */
@@ -48,8 +49,8 @@ static bool is_large(const struct rpc_call *call)
 static bool has_room(const struct rpc_call *call)
 {
     const struct rpc_connection *connection = call->connection;
-    bool crowded = held(&metrics_of(call)->arriving_bytes) > SR_BODY_BYTES_MAX / 2;
-    size_t allowed = crowded ? 0 : SR_CONNECTION_BODY_BYTES_MAX;
+    bool crowded = held(&metrics_of(call)->arriving_bytes) > sr_budget(SR_BUDGET_BODIES) / 2;
+    size_t allowed = crowded ? 0 : sr_budget(SR_BUDGET_CONNECTION_BODIES);
     return connection->large_bytes == 0 || connection->large_bytes + call->body_expected <= allowed;
 }
 
@@ -111,7 +112,7 @@ bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
     bool is_arriving =
         call->state == RPC_CALL_BODY || (call->is_stream && call->state == RPC_CALL_HANDED);
     return is_arriving && call->arriving_bytes + size > TINY_BYTES &&
-           held(&metrics_of(call)->arriving_bytes) > SR_BODY_BYTES_MAX / 2 * 3;
+           held(&metrics_of(call)->arriving_bytes) > sr_budget(SR_BUDGET_BODIES) / 2 * 3;
 }
 
 bool rpc_budget_may_hand(const struct rpc_call *call)
@@ -123,7 +124,7 @@ bool rpc_budget_may_hand(const struct rpc_call *call)
     bool takes_time = is_compressed || call->json != NULL;
     size_t size = is_compressed ? loop->rpc->message_bytes_max : call->body.size;
     size_t served = held(&loop->rpc->metrics.served_bytes);
-    return (size <= FREE_BYTES || served == 0 || served + size <= SR_BODY_BYTES_SERVED_MAX) &&
+    return (size <= FREE_BYTES || served == 0 || served + size <= sr_budget(SR_BUDGET_SERVED)) &&
            (!takes_time || loop->inflated_bytes < SR_MESSAGE_BYTES_MAX);
 }
 
@@ -157,7 +158,7 @@ bool rpc_call_read(struct sr_call *public_call)
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     struct sr_rpc_metrics *metrics = metrics_of(call);
     size_t size = call->served_bytes;
-    if (size > FREE_BYTES && held(&metrics->read_bytes) + size > SR_BODY_BYTES_SERVED_MAX) {
+    if (size > FREE_BYTES && held(&metrics->read_bytes) + size > sr_budget(SR_BUDGET_SERVED)) {
         return false;
     }
     sr_gauge_add(&metrics->served_bytes, -(int64_t)size);
@@ -198,7 +199,7 @@ void rpc_budget_answer(struct rpc_call *call, size_t size)
 bool rpc_call_gather(struct sr_call *public_call, size_t size)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    size_t half = SR_ANSWER_BYTES_MAX / 2;
+    size_t half = sr_budget(SR_BUDGET_RESPONSES) / 2;
     size_t others = held(&metrics_of(call)->answer_bytes) - call->answer_bytes;
     bool fits = size <= call->answer_bytes || others + size <= half + (size < half ? size : half);
     if (fits) {
@@ -209,7 +210,7 @@ bool rpc_call_gather(struct sr_call *public_call, size_t size)
 
 bool rpc_budget_is_full_of_answers(const struct rpc_loop *loop)
 {
-    return held(&loop->rpc->metrics.answer_bytes) > SR_ANSWER_BYTES_MAX;
+    return held(&loop->rpc->metrics.answer_bytes) > sr_budget(SR_BUDGET_RESPONSES);
 }
 
 /* ---- Who is too slow ---- */
@@ -234,8 +235,9 @@ static void set_rate(struct rpc_pressure *pressure, bool needed, uint64_t now_ns
 void rpc_budget_press(struct rpc_loop *loop, uint64_t now_ns)
 {
     const struct sr_rpc_metrics *metrics = &loop->rpc->metrics;
-    set_rate(&loop->bodies, held(&metrics->arriving_bytes) > SR_BODY_BYTES_MAX, now_ns);
-    set_rate(&loop->answers, held(&metrics->answer_bytes) > SR_ANSWER_BYTES_MAX / 2, now_ns);
+    set_rate(&loop->bodies, held(&metrics->arriving_bytes) > sr_budget(SR_BUDGET_BODIES), now_ns);
+    set_rate(&loop->answers, held(&metrics->answer_bytes) > sr_budget(SR_BUDGET_RESPONSES) / 2,
+             now_ns);
 }
 
 /* Many bodies can share one line, so normally all that the connection brings counts for each of

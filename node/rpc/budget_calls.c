@@ -7,6 +7,7 @@
  * limit, so that a client with too many watches can still read and write.
  */
 #include "node/rpc/internal.h"
+#include "proto/budgets.h"
 
 /* The state of a call in nghttp2, here, and in the service, without its headers. */
 #define CALL_BYTES ((size_t)3 * 1024)
@@ -17,7 +18,7 @@ static bool fits_budget(const struct rpc_call *call, size_t size, bool is_stream
 {
     const struct rpc_connection *connection = call->connection;
     size_t total = (size_t)sr_gauge_read(&connection->loop->rpc->metrics.call_bytes);
-    size_t limit = SR_CALL_BYTES_MAX;
+    size_t limit = sr_budget(SR_BUDGET_CALLS);
     limit -= is_stream ? limit / 8 : 0;
     return connection->call_count <= CALLS_GUARANTEED ||
            (total + size <= limit && connection->call_bytes + size <= limit / 4 * 3);

@@ -119,7 +119,7 @@ static inline bool sr_call_read(struct sr_call *call)
 }
 
 /* What the service has gathered for the answer of @call so far: it counts as an answer that waits.
- * False when all answers together would take more than SR_ANSWER_BYTES_MAX: then give it up, and
+ * False when all answers together would take more than SR_BUDGET_RESPONSES: then give it up, and
  * try again a little later. To be asked for answers that may be large, 64 KiB and more. */
 static inline bool sr_call_gather(struct sr_call *call, size_t size)
 {

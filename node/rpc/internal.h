@@ -186,7 +186,7 @@ struct rpc_connection {
     size_t call_count;
     size_t call_bytes;       /* sum over the calls */
     size_t ready_count;      /* calls in READY */
-    size_t large_bytes;      /* sum over the calls; at most SR_CONNECTION_BODY_BYTES_MAX, or one */
+    size_t large_bytes;      /* sum over the calls; at most SR_BUDGET_CONNECTION_BODIES, or one */
     size_t unadmitted_count; /* calls whose window waits for room */
     uint64_t received_bytes; /* of all bodies so far */
     size_t answer_bytes;     /* of answers that nghttp2 has not fetched yet */

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/thread.h"
 #include "node/rpc/internal.h"
+#include "proto/budgets.h"
 
 static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
 {
@@ -20,8 +21,8 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
     sr_check(pthread_cond_init(&rpc->drain_cond, &attributes) == 0);
     pthread_condattr_destroy(&attributes);
     atomic_store(&rpc->metrics.methods[0].path, "other");
-    rpc->connections_max =
-        options->connections_max == 0 ? SR_CONNECTIONS_MAX : options->connections_max;
+    sr_rpc_set_connections_max(rpc, options->connections_max == 0 ? SR_CONNECTIONS_MAX
+                                                                  : options->connections_max);
     rpc->message_bytes_max = SR_MESSAGE_BYTES_MAX;
     if (options->request_bytes_max > 0) {
         rpc->message_bytes_max =
@@ -136,7 +137,7 @@ void sr_rpc_stop(struct sr_rpc *rpc)
 
 void sr_rpc_set_connections_max(struct sr_rpc *rpc, size_t connections_max)
 {
-    atomic_store(&rpc->connections_max, connections_max);
+    atomic_store(&rpc->connections_max, sr_budget_cap(SR_BUDGET_CONNECTIONS, connections_max));
 }
 
 void sr_rpc_free(struct sr_rpc *rpc)

@@ -148,6 +148,7 @@ class Node:
             "name": self.name,
             "data_dir": self.data_dir,
             **(self.kek or {"kek_file": self.kek_path}),
+            **self.cluster.top_level,
             **({"keys": self.keys} if self.keys else {}),
             "cluster": self.cluster_config(),
             "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "loops": 2,
@@ -249,6 +250,7 @@ class Cluster:
 
     def __init__(self, directory, size=0, name="test", election_timeout_ms=300, storage=None,
                  zones=None, network=None, login=None, client=None, peer=None):
+        self.top_level = {}  # settings outside the sections
         self.peer = peer or {}
         self.client = client or {}
         self.storage = storage or {}

@@ -140,7 +140,6 @@ static void set_up(void)
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     atomic_store(&rpc.metrics.methods[0].path, "other");
     rpc.loop_count = 1;
-    rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     rpc.acceptor.fd = -1;
     rpc.acceptor.reserve_fd = -1;
     sr_check(rpc_loop_init(loop, &rpc, &err) == SR_OK);

@@ -22,6 +22,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/consensus/core/internal.h"
+#include "proto/budgets.h"
 
 #define COMMAND_HEADER_BYTES 4
 
@@ -158,7 +159,7 @@ static bool has_room(const struct sr_core *core)
     size_t entries = 0;
     size_t bytes = 0;
     sr_core_backlog(core, &entries, &bytes);
-    return !core->log_full && entries < SR_APPLY_ENTRIES_MAX && bytes < SR_APPLY_BYTES_MAX;
+    return !core->log_full && entries < SR_APPLY_ENTRIES_MAX && bytes < sr_budget(SR_BUDGET_APPLY);
 }
 
 size_t sr_core_gathers(const struct sr_core *core)

@@ -17,6 +17,7 @@
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
 #include "proto/batch.h"
+#include "proto/budgets.h"
 
 #define COMMAND_HEADER_BYTES 4
 /* How long to wait after a refusal. The member that we take for the leader does not lead. A later
@@ -204,7 +205,7 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
     bool leads = sr_core_leads(core) && !core->stepping_down &&
                  forward->term == raft_current_term(&core->raft);
     bool busy = batches->forwarded_count >= SR_CORE_FORWARDED_MAX ||
-                batches->forwarded_bytes + frame->payload.size > SR_PROPOSAL_BYTES_WAITING_MAX;
+                batches->forwarded_bytes + frame->payload.size > sr_budget(SR_BUDGET_PROPOSALS);
     bool refused = leads && !busy && !all_commands(core, forward, &frame->payload);
     if (refused) {
         sr_count(&core->metrics->refused_messages, 1);

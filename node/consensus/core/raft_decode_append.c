@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
 #include "node/consensus/core/raft_decode.h"
+#include "proto/budgets.h"
 
 /* A follower takes no more entries when its apply backlog is this many times its bounds. */
 #define BACKLOG_FACTOR 4
@@ -98,7 +99,7 @@ static bool overloaded(const struct sr_core *core)
     size_t bytes = 0;
     sr_core_backlog(core, &entries, &bytes);
     return entries > (size_t)BACKLOG_FACTOR * SR_APPLY_ENTRIES_MAX ||
-           bytes > (size_t)BACKLOG_FACTOR * SR_APPLY_BYTES_MAX;
+           bytes > (size_t)BACKLOG_FACTOR * sr_budget(SR_BUDGET_APPLY);
 }
 
 /* Deliver the entries [from, to) of @message as a message of their own. libraft wants them in one

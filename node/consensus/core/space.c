@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
+#include "proto/budgets.h"
 #include "proto/limits.h"
 
 #define PATIENCE_MS 2000
@@ -26,7 +27,7 @@ static bool state_blocks(const struct sr_core *core)
         return false;
     }
     sr_core_backlog(core, &entries, &bytes);
-    return entries >= SR_APPLY_ENTRIES_MAX || bytes >= SR_APPLY_BYTES_MAX;
+    return entries >= SR_APPLY_ENTRIES_MAX || bytes >= sr_budget(SR_BUDGET_APPLY);
 }
 
 /* The voter with the longest log, if that reaches @least; 0: there is none. */

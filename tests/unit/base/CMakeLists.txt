@@ -12,3 +12,4 @@ target_link_options(test_copy PRIVATE -Wl,--wrap=readdir,--wrap=readdir64) # tol
 strongroom_test(base_rate_limit test_rate_limit.c sr_base)
 strongroom_test(base_json test_json.c sr_base)
 strongroom_test(base_file test_file.c sr_base)
+strongroom_test(cgroup test_cgroup.c sr_base)

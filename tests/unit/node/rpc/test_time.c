@@ -53,7 +53,6 @@ static int setup(void **state)
     memset(&rpc, 0, sizeof(rpc));
     atomic_store(&rpc.metrics.methods[0].path, "other");
     rpc.loop_count = 1;
-    rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     rpc.acceptor.fd = -1;
     rpc.acceptor.reserve_fd = -1;
     assert_int_equal(rpc_loop_init(loop, &rpc, &err), SR_OK);

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A node with 256 MiB of memory delays or rejects what does not fit, and stays within its limit."""
+
+import pathlib
+import re
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+from cluster import Cluster
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+MIB = 1 << 20
+VALUE = bytes(MIB)
+
+
+@pytest.fixture
+def node(tmp_path):
+    cluster = Cluster(tmp_path, 1, client={"request_timeout_ms": 60000})
+    try:
+        cluster.top_level["memory_limit_bytes"] = 256 * MIB
+        cluster.nodes[0].write_config()
+        cluster.start()
+        yield cluster.nodes[0]
+    finally:
+        cluster.close()
+
+
+def peak_mib(node):
+    """Without mapped files, which the kernel can reclaim. 0 under a sanitizer, which needs more."""
+    process = pathlib.Path(f"/proc/{node.process.pid}")
+    if re.search(rb"__[at]san_init", (process / "exe").read_bytes()):
+        return 0
+    sizes = dict(re.findall(r"(\w+):\s+(\d+) kB", (process / "status").read_text()))
+    return (int(sizes["VmHWM"]) - int(sizes["RssFile"]) - int(sizes["RssShmem"])) // 1024
+
+
+def test_large_lists_wait_or_are_rejected(node):
+    def count(end):
+        with node.channel() as channel:
+            request = rpc_pb2.RangeRequest(key=b"k", range_end=end)
+            return len(rpc_pb2_grpc.KVStub(channel).Range(request, timeout=120).kvs)
+
+    with node.channel() as channel, ThreadPoolExecutor(12) as pool:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        for put in [kv.Put.future(rpc_pb2.PutRequest(key=b"k%02d" % i, value=VALUE), timeout=120)
+                    for i in range(66)]:
+            put.result()
+        assert list(pool.map(count, [b"k30"] * 12)) == [30] * 12
+    assert peak_mib(node) < 200
+    with pytest.raises(grpc.RpcError) as failure:
+        count(b"l")
+    assert failure.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
+    assert "a quarter of the node's memory" in failure.value.details()
+
+
+def test_one_watch_too_many_fails_and_other_calls_work(node):
+    with node.channel() as channel:
+        watch = channel.unary_stream("/etcdserverpb.Watch/Watch", rpc_pb2.WatchRequest.SerializeToString)
+        request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"k"))
+        calls = []
+        with pytest.raises(grpc.RpcError) as failure:
+            while len(calls) < 2000:  # large headers fill the budget with few calls
+                calls.append(watch(request, metadata=[("padding", "x" * 15000)], timeout=120))
+                next(calls[-1])
+        assert failure.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
+        assert "too many open calls" in failure.value.details()
+        assert len(calls) > 1000
+        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=60).count == 0
