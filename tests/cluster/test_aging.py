@@ -94,10 +94,16 @@ class Application:
         time.sleep(0.3)
         return done.returncode == 0
 
+    def list_objects(self):
+        try:
+            self.log_in()
+            return {kv.key: kv for kv in self.kv.Range(rpc_pb2.RangeRequest(**OBJECTS), **self.options()).kvs}
+        except grpc.RpcError:  # the last writes may have filled the database until the next compaction
+            return None
+
     def check_objects(self):
         """An update whose response was lost may be newer than the last acknowledged one."""
-        self.log_in()
-        stored = {kv.key: kv for kv in self.kv.Range(rpc_pb2.RangeRequest(**OBJECTS), **self.options()).kvs}
+        stored = wait_for(self.list_objects, "the list of all objects")
         for key, (revision, value) in self.objects.items():
             assert stored[key].mod_revision > revision or stored[key].value == value
 
