@@ -56,10 +56,20 @@ static const char *kind_of(const char *outcome)
     return "REFUSED";
 }
 
+/* The identity in the certificate of @call, or else its user. */
+static const char *client_name(struct sr_service *service, const struct sr_call *call)
+{
+    Strongroom__Caller caller;
+    return call->actor[0] == 0 && service_identify(service, call, &caller) == SR_API_NONE
+               ? caller.user
+               : call->actor;
+}
+
 /* Charge the entry of @call to its client's allowance. False: that is used up. */
 static bool charge_entry(struct sr_service *service, const struct sr_call *call, const char *kind)
 {
-    struct service_audit_budget *budget = budget_of(service->audit, call->actor, kind);
+    struct service_audit_budget *budget =
+        budget_of(service->audit, client_name(service, call), kind);
     size_t cost = 1 + call->message.size / REFUSAL_BYTES_MAX;
     if (budget->spent + cost > BUDGET) {
         return false;
@@ -89,7 +99,7 @@ bool service_audit_takes_read(struct sr_service *service, const struct sr_call *
     unsigned not_logged = 0;
     if (sr_log_rate_allows(&service->denials, &not_logged)) {
         sr_log(SR_LOG_WARN, "audit", "read rejected: the audit log exceeds audit.budget_bytes",
-               "actor=\"%s\" not_logged=%u", call->actor, not_logged);
+               "actor=\"%s\" not_logged=%u", client_name(service, call), not_logged);
     }
     return false;
 }

@@ -106,13 +106,16 @@ void rpc_budget_arrived(struct rpc_call *call, size_t size)
 }
 
 /* Flow control cannot hold back the first window of a stream, or one large message on each
- * connection. So there is a hard limit above the budget. */
+ * connection. So there is a hard limit above the budget. Unauthenticated clients stop at half of
+ * the budget, before others have to wait or to send faster. */
 bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
 {
     bool is_arriving =
         call->state == RPC_CALL_BODY || (call->is_stream && call->state == RPC_CALL_HANDED);
+    size_t half = sr_budget(SR_BUDGET_BODIES) / 2;
+    size_t limit = rpc_is_unauthenticated(call->connection) ? half : 3 * half;
     return is_arriving && call->arriving_bytes + size > TINY_BYTES &&
-           held(&metrics_of(call)->arriving_bytes) > sr_budget(SR_BUDGET_BODIES) / 2 * 3;
+           held(&metrics_of(call)->arriving_bytes) + size > limit;
 }
 
 bool rpc_budget_may_hand(const struct rpc_call *call)
@@ -124,7 +127,8 @@ bool rpc_budget_may_hand(const struct rpc_call *call)
     bool takes_time = is_compressed || call->json != NULL;
     size_t size = is_compressed ? loop->rpc->message_bytes_max : call->body.size;
     size_t served = held(&loop->rpc->metrics.served_bytes);
-    return (size <= FREE_BYTES || served == 0 || served + size <= sr_budget(SR_BUDGET_SERVED)) &&
+    size_t limit = sr_budget(SR_BUDGET_SERVED) / (rpc_is_unauthenticated(call->connection) ? 2 : 1);
+    return (size <= FREE_BYTES || served == 0 || served + size <= limit) &&
            (!takes_time || loop->inflated_bytes < SR_MESSAGE_BYTES_MAX);
 }
 

@@ -5,6 +5,9 @@
  *
  * One connection may use three quarters of the budget. Streaming calls stop an eighth below each
  * limit, so that a client with too many watches can still read and write.
+ *
+ * Clients with neither a certificate nor a login stop at an eighth of the budget, so that they
+ * cannot lock out the others. Beyond it, each of their connections can still log in.
  */
 #include "node/rpc/internal.h"
 #include "proto/budgets.h"
@@ -13,12 +16,19 @@
 #define CALL_BYTES ((size_t)3 * 1024)
 /* Every connection may have this many calls, whatever the others hold. */
 #define CALLS_GUARANTEED 16
+/* The same before a login, in bytes: headers could make 16 calls on each such connection exceed the
+ * budget of a small node. */
+#define UNAUTHENTICATED_BYTES_GUARANTEED ((size_t)16 * 1024)
 
 static bool fits_budget(const struct rpc_call *call, size_t size, bool is_stream)
 {
     const struct rpc_connection *connection = call->connection;
     size_t total = (size_t)sr_gauge_read(&connection->loop->rpc->metrics.call_bytes);
     size_t limit = sr_budget(SR_BUDGET_CALLS);
+    if (rpc_is_unauthenticated(connection)) {
+        return connection->call_bytes + size <= UNAUTHENTICATED_BYTES_GUARANTEED ||
+               total + size <= limit / 8;
+    }
     limit -= is_stream ? limit / 8 : 0;
     return connection->call_count <= CALLS_GUARANTEED ||
            (total + size <= limit && connection->call_bytes + size <= limit / 4 * 3);

@@ -196,6 +196,12 @@ struct rpc_connection {
     size_t client_size;
 };
 
+/* Whether the client has presented neither a certificate, nor a valid password or token. */
+static inline bool rpc_is_unauthenticated(const struct rpc_connection *connection)
+{
+    return connection->is_anonymous && !connection->has_logged_in;
+}
+
 /* Take over @fd, which comes from @host and is counted in the metrics already. */
 void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host);
 /* Send what there is to send, and hand over calls that have waited. */

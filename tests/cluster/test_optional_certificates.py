@@ -4,9 +4,12 @@
 import base64
 import http.client
 import json
+import os
 import pathlib
 import queue
 import re
+import socket
+import struct
 import subprocess
 
 import grpc
@@ -16,7 +19,9 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from settings import configure, reload
 
 SETTINGS = {"client.tls.client_certificates": "optional", "login.required": True, "audit.enabled": True,
-            "cluster.administrators": ["root"], "client.connections_max": 20}
+            "cluster.administrators": ["root"], "client.connections_max": 20, "memory_limit_bytes": 256 << 20,
+            "audit.reads": ["care/"]}
+DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6, 4
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "node/api/methods.c"
 METHODS = re.findall(r'\{"(/[^"]+)"', TABLE.read_text())
 
@@ -136,6 +141,59 @@ def test_strangers_take_no_slot_from_clients(node):
     assert put(client, token) == put(web(node), token) == put(web(node, client="root"), None) == 200
     for stranger in strangers:
         stranger.close()
+
+
+def hold_calls(node, count, body):
+    """A connection without a login, which has begun `count` calls with `body`, and completes none."""
+    def frame(kind, flags, stream, payload):
+        return struct.pack(">IBBI", len(payload), kind, flags, stream)[1:] + payload
+
+    fields = {b":method": b"POST", b":scheme": b"https", b":path": b"/etcdserverpb.KV/Put",
+              b"content-type": b"application/grpc"}
+    headers = b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items())
+    ping = b"all sent"
+    stranger = node.cluster.tls_context(certificate=False).wrap_socket(
+        socket.create_connection(("127.0.0.1", node.client_port), PATIENCE_S), server_hostname="127.0.0.1")
+    stranger.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS_FRAME, 0, 0, b""))
+    for first in range(0, count, 100):
+        stranger.sendall(b"".join(
+            frame(HEADERS_FRAME, END_HEADERS, 2 * i + 1, headers) + frame(DATA_FRAME, 0, 2 * i + 1, body)
+            for i in range(first, first + 100)) + frame(PING_FRAME, 0, 0, ping))
+        received = b""
+        while ping not in received:
+            received += stranger.recv(65536) or pytest.fail("the connection was closed")
+    return stranger
+
+
+@pytest.mark.parametrize("count, body", [(8000, b""), (900, struct.pack(">BI", 0, 60000) + bytes(16000))],
+                         ids=["open calls", "request buffers"])
+def test_clients_without_a_login_leave_memory_for_the_others(node, count, body):
+    with hold_calls(node, count, body), hold_calls(node, count, body):
+        with node.cluster.channel(node.client_port, "root") as client:
+            rpc_pb2_grpc.KVStub(client).Put(rpc_pb2.PutRequest(key=b"large", value=bytes(100000)), timeout=PATIENCE_S)
+            watch = client.unary_stream("/etcdserverpb.Watch/Watch", rpc_pb2.WatchRequest.SerializeToString)
+            request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"k"))
+            watches = [watch(request, timeout=PATIENCE_S) for _ in range(50)]
+            assert all(next(call) for call in watches)
+        client = web(node)
+        value = base64.b64encode(bytes(100000)).decode()
+        assert ask(client, "/v3/kv/put", {"key": base64.b64encode(b"care/2").decode(), "value": value},
+                   login(client))[0] == 200
+
+
+def test_the_audit_budget_throttles_each_user_separately(node):
+    def read(token, size):
+        key = base64.b64encode(b"care/" + os.urandom(size)).decode()
+        return ask(client, "/v3/kv/range", {"key": key}, token)[1]
+
+    node.cluster.etcdctl("user", "add", "flood:secret")
+    node.cluster.etcdctl("user", "grant-role", "flood", "care")
+    client = web(node)  # one connection, because each client loop has its own allowances
+    flood, nurse = login(client, "flood"), login(client)
+    reload(node, {**SETTINGS, "audit.budget_bytes": 1 << 20}, client="root")
+    wait_for(lambda: any("space exceeded" in read(flood, 30000) for _ in range(50)), "the reader to be throttled")
+    assert "header" in read(nurse, 30000)
+    reload(node, SETTINGS, client="root")
 
 
 def test_a_bad_certificate_and_plaintext_are_still_rejected(node, tmp_path):

@@ -380,6 +380,21 @@ static void bodies_have_a_hard_limit(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 2 * SR_BODY_BYTES_MAX);
 }
 
+/* A padded login stays in memory until its password is checked. */
+static void unauthenticated_requests_leave_half_of_the_served_bytes(void **state)
+{
+    (void)state;
+    begin_request(true);
+    loop->connections->is_anonymous = true;
+    answer_size = 1;
+    sr_gauge_add(&rpc.metrics.served_bytes, (int64_t)SR_BODY_BYTES_SERVED_MAX / 2);
+    begin_message(10000, 10000);
+    assert_int_equal(loop->connections->ready_count, 1);
+    loop->connections->has_logged_in = true;
+    tick_at(sr_clock_monotonic_ns());
+    assert_int_equal(loop->connections->ready_count, 0);
+}
+
 static bool opens_streams;
 
 static bool is_stream_path(void *arg, const char *path)
@@ -496,6 +511,7 @@ int main(void)
         TEST(slow_body),
         TEST(stuck_bodies_make_room),
         TEST(bodies_have_a_hard_limit),
+        TEST(unauthenticated_requests_leave_half_of_the_served_bytes),
         TEST(open_calls_are_bounded_by_memory),
         TEST(answers_that_nobody_takes_make_room),
         TEST(calls_that_are_put_off_keep_their_order),
