@@ -5,6 +5,7 @@
  * the same state on every node.
  */
 #include "base/check.h"
+#include "proto/budgets.h"
 #include "proto/command.h"
 #include "proto/level.h"
 #include "proto/limits.h"
@@ -132,7 +133,7 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
 static size_t body_limit(const struct sr_applying *applying, bool wanted)
 {
     const size_t least = (size_t)2 * SR_REMEMBERED_ANSWER_BYTES_MAX;
-    const size_t most = SR_RESPONSE_BYTES_MAX;
+    const size_t most = sr_budget_cap(SR_BUDGET_RESPONSES, SR_RESPONSE_BYTES_MAX);
     size_t left = most > applying->body_bytes ? most - applying->body_bytes : 0;
     return wanted && left > least ? left : least;
 }

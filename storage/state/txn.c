@@ -157,7 +157,8 @@ static int execute_range(struct run *run, const Etcdserverpb__RangeRequest *requ
  * separate buffer first. */
 static int execute_change(struct run *run, const Etcdserverpb__RequestOp *op, struct sr_err *err)
 {
-    struct sr_reply aside = {.wanted = sr_reply_open(run->reply), .limit = run->reply->limit};
+    struct sr_reply aside = {.wanted = sr_reply_fits(run->reply)};
+    aside.limit = aside.wanted ? run->reply->limit - run->reply->buf.size : 0;
     int status = op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT
                      ? sr_change_put(run->change, op->request_put, &aside, err)
                      : sr_change_delete_range(run->change, op->request_delete_range, &aside, err);

@@ -67,3 +67,20 @@ def test_one_watch_too_many_fails_and_other_calls_work(node):
         assert "too many open calls" in failure.value.details()
         assert len(calls) > 1000
         assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=60).count == 0
+
+
+@pytest.mark.parametrize("in_txn, count", [(False, 200), (True, 120)])
+def test_a_delete_takes_effect_without_a_response_that_does_not_fit(node, in_txn, count):
+    delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l", prev_kv=True)
+    halves = [rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=key, range_end=end, prev_kv=True))
+              for key, end in [(b"k", b"k060"), (b"k060", b"l")]]
+    with node.channel() as channel:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        for i in range(count):
+            kv.Put(rpc_pb2.PutRequest(key=b"k%03d" % i, value=VALUE), timeout=120)
+        call = kv.Txn.future(rpc_pb2.TxnRequest(success=halves), timeout=120) if in_txn else \
+            kv.DeleteRange.future(delete, timeout=120)
+        failure = call.exception()
+        assert peak_mib(node) < 200
+        assert failure is not None and "took effect" in failure.details()
+        assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=60).count == 0
