@@ -34,7 +34,7 @@ strongroom_library(sr_api
         observe.c
         password_rules.c
         passwords.c
-        pending.c
+        pending.c pending_txn.c
         queue.c
         range_stream.c
         read.c

@@ -111,9 +111,10 @@ bool service_has_space(const struct sr_service_context *context);
 /* Whether, besides, the alarms say that more than half of the voters' disks have room. */
 bool service_takes_puts(const struct sr_service *service);
 void service_put(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
-void service_delete_range(struct sr_service *service, struct sr_call *call,
-                          ProtobufCMessage *message);
 void service_compact(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+/* Propose a delete that is valid, and was weighed if the node has little memory. */
+void service_propose_delete(struct sr_service *service, struct sr_call *call,
+                            Etcdserverpb__DeleteRangeRequest *request);
 /* Propose a transaction that is valid, and was weighed if it looks at ranges. */
 void service_propose_txn(struct sr_service *service, struct sr_call *call,
                          const Etcdserverpb__TxnRequest *request);
@@ -122,6 +123,8 @@ void service_write_answered(struct sr_service *service, struct service_pending *
 
 /* read.c */
 void service_range(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
+void service_delete_range(struct sr_service *service, struct sr_call *call,
+                          ProtobufCMessage *message);
 void service_txn(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
 /* Ask for a read index for @pending, or fail it. */
 void service_read_ask(struct sr_service *service, struct service_pending *pending);
@@ -188,6 +191,12 @@ void service_change_answered(struct sr_service *service, struct service_pending 
 void service_changes_check(struct sr_service *service, uint64_t now_ns);
 /* Free what a change keeps in its slot. */
 void service_change_forget(struct service_pending *pending);
+
+/* pending_txn.c */
+/* Set pending->txn from the call's message. False: memory is short. */
+bool service_unpack_txn(struct service_pending *pending);
+/* Free @pending, which was weighed, and propose its request. */
+void service_propose_weighed(struct sr_service *service, struct service_pending *pending);
 
 /* address.c */
 /* Whether @address can be proposed as the new one of @member. False: the call has been answered, or

@@ -6,7 +6,8 @@
  *
  * A long read takes more than one slice. It goes on in later turns, each time in a new view, but
  * always at the revision of its first slice. A transaction that writes and looks at whole ranges is
- * weighed in the same way before it is proposed.
+ * weighed in the same way before it is proposed. On a node with little memory, so is a range
+ * delete.
  *
  * Time is bounded: a turn ends after TURN_NS, so that the loop gets back to its connections. Reads
  * that just became ready get the first half of it, and long reads the rest.
@@ -24,7 +25,6 @@
 #include "node/api/auth.h"
 #include "node/api/internal.h"
 #include "proto/budgets.h"
-#include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/mvcc/leases.h"
 #include "storage/state/lease_read.h"
@@ -107,6 +107,27 @@ void service_txn(struct sr_service *service, struct sr_call *call, ProtobufCMess
     }
 }
 
+void service_delete_range(struct sr_service *service, struct sr_call *call,
+                          ProtobufCMessage *message)
+{
+    Etcdserverpb__DeleteRangeRequest *request = (Etcdserverpb__DeleteRangeRequest *)message;
+    enum sr_api_error error = sr_validate_delete_range(request);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    if (request->range_end.len == 0 || sr_budget(SR_BUDGET_WRITE_KEYS) == SIZE_MAX) {
+        service_propose_delete(service, call, request);
+        return;
+    }
+    struct service_pending *pending = service_pending_add(service, call, SERVICE_WEIGHT);
+    if (pending == NULL) {
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+        return;
+    }
+    make_ready(service, pending);
+}
+
 void service_read_answered(struct sr_service *service, struct service_pending *pending,
                            const struct sr_answer *answer)
 {
@@ -134,6 +155,12 @@ static void fail_read(struct sr_service *service, struct service_pending *pendin
 {
     if (status == SR_INVALID) {
         service_pending_fail(service, pending, error);
+        return;
+    }
+    if (status == SR_REFUSED && pending->kind == SERVICE_WEIGHT) {
+        struct sr_call *call = pending->call;
+        service_pending_drop(service, pending);
+        sr_call_fail(call, SR_GRPC_RESOURCE_EXHAUSTED, err->text);
         return;
     }
     sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", err->text);
@@ -174,33 +201,6 @@ static void reply_read(struct sr_service *service, struct service_pending *pendi
     sr_buf_close(&body);
 }
 
-/* Propose a transaction that was not too heavy. Its request lives in the slot's arena, so that
- * moves out before the slot is freed. */
-static void propose_weighed(struct sr_service *service, struct service_pending *pending)
-{
-    struct sr_call *call = pending->call;
-    const Etcdserverpb__TxnRequest *request = pending->txn;
-    struct sr_arena arena = pending->arena;
-    sr_arena_init(&pending->arena, 0);
-    service_pending_drop(service, pending);
-    service_propose_txn(service, call, request);
-    sr_arena_close(&arena);
-}
-
-/* Unpack the request of a transaction again. To keep it while the call waits could take much more
- * memory than its bytes, and many calls may wait. False: memory is short. */
-static bool unpack_txn(struct service_pending *pending)
-{
-    struct sr_bytes message = pending->call->message;
-    sr_arena_init(&pending->arena, SR_UNPACK_BYTES_MAX);
-    pending->txn = (const Etcdserverpb__TxnRequest *)sr_message_unpack(
-        &etcdserverpb__txn_request__descriptor, &pending->arena, message.data, message.size, NULL);
-    if (pending->txn == NULL) {
-        sr_arena_close(&pending->arena);
-    }
-    return pending->txn != NULL;
-}
-
 /* Whether the user may still read this. The node has caught up since it asked first. What is only
  * weighed is a command, and is checked when it is applied. */
 static enum sr_api_error check_reader(struct sr_service *service,
@@ -216,7 +216,8 @@ static enum sr_api_error check_reader(struct sr_service *service,
 /* Returns why the call fails, or SR_API_NONE. */
 static enum sr_api_error begin_read(struct sr_service *service, struct service_pending *pending)
 {
-    if (pending->kind != SERVICE_RANGE && pending->kind != SERVICE_LEASE && !unpack_txn(pending)) {
+    if (pending->kind != SERVICE_RANGE && pending->kind != SERVICE_LEASE &&
+        !service_unpack_txn(pending)) {
         return SR_API_TOO_MANY_REQUESTS; /* memory is short */
     }
     if (pending->kind == SERVICE_RANGE) {
@@ -295,7 +296,7 @@ static void read_first(struct sr_service *service, struct sr_list *list, struct 
         service->lacks_room = true; /* until the next tick */
         stall_read(service, pending);
     } else if (status == SR_OK && pending->kind == SERVICE_WEIGHT) {
-        propose_weighed(service, pending);
+        service_propose_weighed(service, pending);
     } else if (status == SR_OK && (error = check_lease(service, pending)) != SR_API_NONE) {
         service_pending_fail(service, pending, error);
     } else if (status == SR_OK) {

@@ -111,15 +111,9 @@ void service_put(struct sr_service *service, struct sr_call *call, ProtobufCMess
     (void)service_propose(service, call, &command, SERVICE_WRITE);
 }
 
-void service_delete_range(struct sr_service *service, struct sr_call *call,
-                          ProtobufCMessage *message)
+void service_propose_delete(struct sr_service *service, struct sr_call *call,
+                            Etcdserverpb__DeleteRangeRequest *request)
 {
-    Etcdserverpb__DeleteRangeRequest *request = (Etcdserverpb__DeleteRangeRequest *)message;
-    enum sr_api_error error = sr_validate_delete_range(request);
-    if (error != SR_API_NONE) {
-        sr_call_fail_api(call, error);
-        return;
-    }
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_DELETE_RANGE;
     command.delete_range = request;

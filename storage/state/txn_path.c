@@ -139,7 +139,8 @@ static int weigh_op(const struct weighing *at, const Etcdserverpb__RequestOp *op
         return SR_OK;
     }
     int status = SR_OK;
-    if (!deletes || is_deleted_again(at->path, &interval)) {
+    if (at->path->for_memory ? deletes || with_values
+                             : !deletes || is_deleted_again(at->path, &interval)) {
         status = count_names(at, &interval, with_values, err);
     }
     if (status == SR_OK && deletes) {

@@ -18,6 +18,7 @@ struct sr_txn_path {
     size_t weighed;
     struct sr_buf last;
     struct sr_buf deletes; /* the intervals of earlier deletes (struct sr_interval) */
+    bool for_memory;       /* weigh only what apply holds in memory: deletes, and sorts by value */
 };
 
 struct sr_txn_branch {

@@ -3,7 +3,7 @@
  * Transactions on the event loops that serve clients, worked through in slices:
  *
  *   sr_txn_read     compares ──path──► check ranges ──► one range after the other ──► done
- *   sr_txn_weight   compares ──path──► count what the operations look at ──► done
+ *   sr_txn_weight   compares ──path──► count what the operations look at ──► count memory ──► done
  *
  * A read uses one revision, although each slice may have another view. If compaction removes that
  * revision, the read starts again at a newer one. Nothing has been sent yet, so the client cannot
@@ -11,6 +11,7 @@
  */
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/budgets.h"
 #include "proto/limits.h"
 #include "proto/validate.h"
 #include "storage/state/response.h"
@@ -213,6 +214,21 @@ void sr_txn_weight_free(struct sr_txn_weight *weight)
     }
 }
 
+/* On a node with little memory, begin a second pass. Apply holds all keys of a delete in memory, on
+ * every member and again after a restart, so a delete that does not fit must not reach the log. */
+static bool begin_memory_pass(struct sr_txn_weight *weight)
+{
+    size_t keys_max = sr_budget(SR_BUDGET_WRITE_KEYS);
+    if (weight->path.for_memory || keys_max == SIZE_MAX) {
+        return false;
+    }
+    weight->path.for_memory = true;
+    weight->path.weighed = 0;
+    weight->counts_deleted = false;
+    weight->left = keys_max;
+    return true;
+}
+
 int sr_txn_weight_step(struct sr_txn_weight *weight, struct sr_view *view, size_t work_max,
                        enum sr_api_error *ret_error, struct sr_err *err)
 {
@@ -228,7 +244,13 @@ int sr_txn_weight_step(struct sr_txn_weight *weight, struct sr_view *view, size_
     }
     /* Deleted keys always count toward the slice, so that it ends in time. */
     weight->left -= granted - work.left - (weight->counts_deleted ? 0 : work.on_deleted);
-    return status == SR_AGAIN && weight->left == 0
-               ? refuse_read(SR_API_TXN_TOO_LONG, ret_error, err)
-               : status;
+    if (status != SR_AGAIN || weight->left > 0) {
+        return status == SR_OK && begin_memory_pass(weight) ? SR_AGAIN : status;
+    }
+    return weight->path.for_memory
+               ? sr_err_set(err, SR_REFUSED,
+                            "strongroom: this node has memory for a write that deletes or sorts "
+                            "fewer than %zu keys: use smaller ranges",
+                            sr_budget(SR_BUDGET_WRITE_KEYS))
+               : refuse_read(SR_API_TXN_TOO_LONG, ret_error, err);
 }

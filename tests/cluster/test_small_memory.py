@@ -84,3 +84,25 @@ def test_a_delete_takes_effect_without_a_response_that_does_not_fit(node, in_txn
         assert peak_mib(node) < 200
         assert failure is not None and "took effect" in failure.details()
         assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=60).count == 0
+
+
+def test_a_write_that_members_could_not_apply_is_rejected(node):
+    def puts(first):
+        return rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"k%06d" % i))
+                                           for i in range(first, first + 100)])
+
+    delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l")
+    with node.channel() as channel:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        for call in [kv.Txn.future(puts(first), timeout=120) for first in range(0, 110000, 100)]:
+            call.result()
+        by_value = rpc_pb2.RangeRequest(key=b"k", range_end=b"l", limit=1, sort_target=rpc_pb2.RangeRequest.VALUE)
+        sort = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_range=by_value), puts(0).success[0]])
+        in_txn = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_delete_range=delete)])
+        for method, request in [(kv.DeleteRange, delete), (kv.Txn, in_txn), (kv.Txn, sort)]:
+            with pytest.raises(grpc.RpcError, match="(?s)RESOURCE_EXHAUSTED.*use smaller ranges"):
+                method(request, timeout=120)
+        part = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"k100000")
+        assert kv.DeleteRange(part, timeout=120).deleted == 100000
+        assert kv.DeleteRange(delete, timeout=120).deleted == 10000  # deleted keys do not count
+    assert peak_mib(node) < 200
