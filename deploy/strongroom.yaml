@@ -242,6 +242,7 @@ audit:
   reads: []
   # How long entries are kept: six years.
   retention_ms: 189388800000
+  # Above three quarters of this size, the oldest entries are moved to the backup targets.
   # While the log is larger, audited reads are throttled for each client. No entry is deleted for it.
   # 0: half of what the disk or storage.quota_bytes allows the database.
   budget_bytes: 0

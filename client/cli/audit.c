@@ -46,7 +46,13 @@ static void print_help(void)
           "  --manifests PATH     a backup's manifest, or a directory with some: the chain must\n"
           "                       have the heads that they name\n"
           "  --anchor HEAD        likewise, a head that status or verify has printed\n"
-          "  --nodes              compare each FILE with the members, too\n" REMOTE_HELP,
+          "  --nodes              compare each FILE with the members, too\n"
+          "  --from URL           search, export, verify: include the entries that were moved\n"
+          "                       to this backup target. May be repeated\n"
+          "  --recovery-key FILE  the private key that decrypts them. May be repeated\n"
+          "  --endpoint URL, --region NAME, --ca-file FILE, --credentials-file FILE,\n"
+          "  --proxy URL, --virtual-host\n"
+          "                       settings for S3, as for restore\n" REMOTE_HELP,
           stdout);
 }
 
@@ -56,9 +62,9 @@ static const struct audit_action {
     int files_max;
     const char *letters; /* of its own options */
     int (*run)(struct audit *audit);
-} actions[] = {{"search", 0, 1, "ukpstOrfma", audit_search},
-               {"export", 1, 1, "", audit_export},
-               {"verify", 0, AUDIT_COPIES_MAX, "fman", audit_verify},
+} actions[] = {{"search", 0, 1, "ukpstOrfmaFKERCIPV", audit_search},
+               {"export", 1, 1, "FKERCIPV", audit_export},
+               {"verify", 0, AUDIT_COPIES_MAX, "fmanFKERCIPV", audit_verify},
                {"status", 0, 0, "", audit_show_status},
                {"adopt", 0, 0, "", audit_adopt},
                {0}};
@@ -76,6 +82,14 @@ static const struct option options[] = {
     {"manifests", required_argument, NULL, 'm'},
     {"anchor", required_argument, NULL, 'a'},
     {"nodes", no_argument, NULL, 'n'},
+    {"from", required_argument, NULL, 'F'},
+    {"recovery-key", required_argument, NULL, 'K'},
+    {"endpoint", required_argument, NULL, 'E'},
+    {"region", required_argument, NULL, 'R'},
+    {"ca-file", required_argument, NULL, 'C'},
+    {"credentials-file", required_argument, NULL, 'I'},
+    {"proxy", required_argument, NULL, 'P'},
+    {"virtual-host", no_argument, NULL, 'V'},
     {"login", required_argument, NULL, REMOTE_SETTING + SETTING_USER},
     {"tls-key", required_argument, NULL, REMOTE_SETTING + SETTING_KEY},
     {"help", no_argument, NULL, 'h'},
@@ -85,6 +99,30 @@ static const struct option options[] = {
 static int require(const struct audit *audit, bool holds, const char *otherwise)
 {
     return holds ? EXIT_DONE : output_failure(audit->command, EXIT_USAGE, NULL, "%s", otherwise);
+}
+
+/* The options that say where moved entries are, and how to decrypt them. */
+static int take_source_option(struct audit *audit, int option, const char *value)
+{
+    static const char letters[] = "ERCIPV";
+    static const int settings[] = {SOURCE_ENDPOINT,         SOURCE_REGION, SOURCE_CA_FILE,
+                                   SOURCE_CREDENTIALS_FILE, SOURCE_PROXY,  SOURCE_VIRTUAL_HOST};
+    struct sr_audit_segment_reader *moved = &audit->log.moved;
+    if ((option == 'F' && audit->from_count == SR_AUDIT_SOURCES_MAX) ||
+        (option == 'K' && moved->key_count == SR_AUDIT_SOURCES_MAX)) {
+        return require(audit, false, "too many --from or --recovery-key options");
+    }
+    if (option == 'F') {
+        audit->from[audit->from_count++] = value;
+    } else if (option != 'K') {
+        (void)source_take(&audit->source, settings[strcspn(letters, (char[]){(char)option, 0})],
+                          value);
+    } else if (sr_recovery_private_read(value, &moved->keys[moved->key_count++], &audit->err) !=
+               SR_OK) {
+        return output_failure(audit->command, EXIT_FAILED,
+                              "name the file of a private recovery key", "%s", audit->err.text);
+    }
+    return EXIT_DONE;
 }
 
 static int take_option(struct audit *audit, int option, char *value)
@@ -127,8 +165,11 @@ static int take_option(struct audit *audit, int option, char *value)
             require(audit, sr_audit_link_parse(value, &anchor.link), "--anchor is not NUMBER:HASH");
         sr_buf_append(&audit->log.anchors, &anchor, sizeof(anchor));
         break;
-    default:
+    case 'n':
         audit->with_nodes = true;
+        break;
+    default:
+        return take_source_option(audit, option, value);
     }
     return code;
 }
@@ -158,6 +199,11 @@ static int run(struct audit *audit, const struct audit_action *action, int argc,
     code = require(audit,
                    audit->file_count >= action->files_min && audit->file_count <= action->files_max,
                    "FILE is missing, or there are too many");
+    if (code == EXIT_DONE && audit->from_count + audit->log.moved.key_count > 0) {
+        code = require(audit,
+                       audit->from_count > 0 && audit->log.moved.key_count > 0 && audit->with_nodes,
+                       "--from and --recovery-key need each other, and a node instead of a FILE");
+    }
     if (code == EXIT_DONE && audit->with_nodes) {
         code = sr_remote_open(&audit->remote, audit->command);
     }

@@ -24,7 +24,12 @@ int audit_fail(const struct audit *audit)
         advice = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
         break;
     case SR_NOT_FOUND:
-        advice = "set audit.enabled in the configuration; all members need feature level 7";
+        advice = audit->log.moved.target_count > 0
+                     ? "check --from, and run it again"
+                     : "set audit.enabled in the configuration; all members need feature level 7";
+        break;
+    case SR_KEY:
+        advice = "add --recovery-key for a key that was in use when these entries were moved";
         break;
     case SR_AGAIN:
         advice = "run it again";
@@ -53,6 +58,11 @@ static json_t *tell_copy(const struct sr_audit_copy *copy)
         "%s: entries %" PRIu64 " to %" PRIu64 ", as of %s\n  head       %s\n  signed by  %s\n",
         copy->name, first, proof->head.number, sr_rfc3339_text(proof->said->time_ms, time),
         sr_audit_link_text(&proof->head, head), signer);
+    uint64_t moved = sr_audit_proof_lacks_moved(proof) ? first - 1 - proof->expiry.base.number : 0;
+    if (moved > 0) {
+        output_result(NULL, "  moved      %" PRIu64 " earlier entries are at the backup targets\n",
+                      moved);
+    }
     if (copy->confirmed > 0) {
         output_result(NULL, "  anchored   up to entry %" PRIu64 "\n", copy->confirmed);
     }
@@ -60,10 +70,10 @@ static json_t *tell_copy(const struct sr_audit_copy *copy)
         output_warning("%s: no anchor confirms its pruning yet: verify with later manifests",
                        copy->name);
     }
-    return json_pack("{so? sI sI ss ss ss sI}", "source", json_string(copy->name), "first",
-                     (json_int_t)first, "last", (json_int_t)proof->head.number, "time", time,
-                     "head", head, "signed_by", signer, "anchored_until",
-                     (json_int_t)copy->confirmed);
+    return json_pack("{so? sI sI sI ss ss ss sI}", "source", json_string(copy->name), "moved",
+                     (json_int_t)moved, "first", (json_int_t)first, "last",
+                     (json_int_t)proof->head.number, "time", time, "head", head, "signed_by",
+                     signer, "anchored_until", (json_int_t)copy->confirmed);
 }
 
 static void tell_policy(const char *title, const json_t *policy)
@@ -143,6 +153,33 @@ static int check_signers(struct audit *audit)
     return SR_OK;
 }
 
+/* ---- Moved entries ---- */
+
+/* Include the entries at the targets of --from, or warn that they are left out. */
+static int cover_moved(struct audit *audit, const char *action)
+{
+    struct audit_log *log = &audit->log;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    for (size_t i = 0; i < audit->from_count; i++) {
+        audit->source.flags.url = audit->from[i];
+        int status = source_open(&audit->source, NULL, &log->moved.targets[i], &audit->err);
+        if (status != SR_OK) {
+            return status;
+        }
+        log->moved.target_count++;
+    }
+    if (audit->from_count > 0) {
+        return audit_log_add_moved(log, &audit->err);
+    }
+    if (sr_audit_proof_lacks_moved(&last->proof)) {
+        output_warning("entries %" PRIu64 " to %" PRIu64
+                       " were moved to the backup targets and are NOT included: run "
+                       "`strongroom audit %s --from URL --recovery-key FILE` to include them",
+                       last->proof.expiry.base.number + 1, last->proof.mark.base.number, action);
+    }
+    return SR_OK;
+}
+
 /* ---- Actions ---- */
 
 int audit_show_status(struct audit *audit)
@@ -177,6 +214,7 @@ int audit_search(struct audit *audit)
     int status = audit->file_count > 0
                      ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
                      : audit_log_add_node(&audit->log, &audit->remote, &audit->err);
+    status = status == SR_OK ? cover_moved(audit, "search") : status;
     status = status == SR_OK ? check_signers(audit) : status;
     if (status == SR_OK) {
         status = audit_log_search(&audit->log, &audit->query, audit_entry_print, NULL, &audit->err);
@@ -194,7 +232,8 @@ int audit_export(struct audit *audit)
     struct audit_log *log = &audit->log;
     struct sr_err *err = &audit->err;
     const char *path = audit->files[0];
-    if (audit_log_add_node(log, &audit->remote, err) != SR_OK) {
+    if (audit_log_add_node(log, &audit->remote, err) != SR_OK ||
+        cover_moved(audit, "export FILE") != SR_OK) {
         return audit_fail(audit);
     }
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -235,7 +274,7 @@ int audit_verify(struct audit *audit)
     if (status == SR_OK && audit->with_nodes) {
         status = audit_log_add_members(log, &audit->remote, &audit->err);
     }
-    if (status != SR_OK || check_signers(audit) != SR_OK ||
+    if (status != SR_OK || cover_moved(audit, "verify") != SR_OK || check_signers(audit) != SR_OK ||
         audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
         return audit_fail(audit);
     }

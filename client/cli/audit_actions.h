@@ -6,6 +6,7 @@
 #define SR_CLIENT_CLI_AUDIT_ACTIONS_H
 
 #include "client/cli/audit_log.h"
+#include "client/cli/source.h"
 
 struct audit {
     const char *command;
@@ -15,6 +16,9 @@ struct audit {
     struct audit_query query;
     const char *signed_by;
     bool with_nodes;
+    const char *from[SR_AUDIT_SOURCES_MAX]; /* URLs of targets with moved entries */
+    size_t from_count;
+    struct source source; /* their settings */
     struct audit_log log;
     struct sr_err err;
 };

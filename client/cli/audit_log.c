@@ -21,8 +21,9 @@
 
 struct node_copy {
     struct sr_audit_copy copy;
-    struct sr_remote remote; /* of this node alone */
-    struct sr_reader page;   /* in its arena */
+    struct sr_remote remote;               /* of this node alone */
+    struct sr_reader page;                 /* in its arena */
+    struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
 };
 
 static void *ask(struct sr_remote *remote, const char *method, const ProtobufCMessage *request,
@@ -38,9 +39,36 @@ static void *ask(struct sr_remote *remote, const char *method, const ProtobufCMe
     return answer;
 }
 
-static int next_of_node(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
+static const Strongroom__V1__AuditStatusResponse *ask_status(struct sr_remote *remote,
+                                                             struct sr_err *err)
 {
-    struct node_copy *node = sr_container(copy, struct node_copy, copy);
+    Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
+    return ask(remote, "/strongroom.v1.Audit/Status", &request.base,
+               &strongroom__v1__audit_status_response__descriptor, err);
+}
+
+/* Find the entries that were moved since the node gave its proof. SR_AGAIN: there are none. */
+static int find_newly_moved(struct node_copy *node, struct sr_err *err)
+{
+    const Strongroom__V1__AuditStatusResponse *answer = ask_status(&node->remote, err);
+    uint64_t at = node->copy.at.number;
+    struct sr_audit_proof now = {0};
+    int status = answer == NULL
+                     ? err->status
+                     : sr_audit_proof_open((struct sr_bytes){answer->proof.data, answer->proof.len},
+                                           &now, err);
+    if (status == SR_OK) {
+        status = now.expiry.base.number <= at && at < now.mark.base.number
+                     ? sr_audit_segments_find(node->moved, at, &now.mark.base, err)
+                     : sr_err_set(err, SR_AGAIN, "the node no longer gives the next entry");
+    }
+    sr_audit_proof_close(&now);
+    return status;
+}
+
+static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, struct sr_err *err)
+{
+    const struct sr_audit_copy *copy = &node->copy;
     if (sr_reader_left(&node->page) == 0) {
         Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
         request.after = copy->at.number;
@@ -56,6 +84,30 @@ static int next_of_node(struct sr_audit_copy *copy, struct sr_audit_block *ret, 
     return sr_audit_block_read(&node->page, ret)
                ? SR_OK
                : sr_audit_fault(err, copy->at.number + 1, "truncated: the node does not give it");
+}
+
+static int next_of_node(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
+{
+    struct node_copy *node = sr_container(copy, struct node_copy, copy);
+    if (node->moved == NULL || copy->at.number >= node->moved->until) {
+        int status = next_in_database(node, ret, err);
+        if (status != SR_AGAIN || node->moved == NULL) {
+            return status;
+        }
+        if (find_newly_moved(node, err) != SR_OK) {
+            return err->status;
+        }
+    }
+    return sr_audit_segments_next(node->moved, copy->at.number, ret, err);
+}
+
+int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
+{
+    struct sr_audit_copy *copy = log->copies[log->count - 1];
+    struct sr_audit_link until = copy->proof.mark.base;
+    sr_container(copy, struct node_copy, copy)->moved = &log->moved;
+    copy->proof.mark = copy->proof.expiry;
+    return sr_audit_segments_find(&log->moved, copy->proof.mark.base.number, &until, err);
 }
 
 static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
@@ -76,10 +128,7 @@ static int too_many(struct sr_err *err)
 
 int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
 {
-    Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
-    const Strongroom__V1__AuditStatusResponse *answer =
-        ask(remote, "/strongroom.v1.Audit/Status", &request.base,
-            &strongroom__v1__audit_status_response__descriptor, err);
+    const Strongroom__V1__AuditStatusResponse *answer = ask_status(remote, err);
     if (answer == NULL || log->count == AUDIT_COPIES_MAX) {
         return answer == NULL ? err->status : too_many(err);
     }
@@ -227,6 +276,7 @@ void audit_log_close(struct audit_log *log)
         }
         sr_free(copy);
     }
+    sr_audit_segments_close(&log->moved);
     sr_buf_close(&log->anchors);
     sr_buf_close(&log->signers);
     sr_buf_close(&log->proof);

@@ -9,6 +9,7 @@
 
 #include "client/cli/remote.h"
 #include "storage/audit/export.h"
+#include "storage/backup/audit_segment.h"
 
 #define AUDIT_COPIES_MAX 32
 
@@ -20,9 +21,10 @@ struct audit_log {
     struct sr_buf signers;  /* of the manifests among them: public keys */
     uint64_t newest_anchor; /* of those manifests, and who signed that one */
     char newest_signer[SR_FINGERPRINT_CHARS + 1];
-    struct sr_buf proof; /* of the first node, as it was signed */
-    json_t *policy;      /* of the first node: enabled, reads, retention_ms */
-    json_t *configured;  /* likewise, in its file */
+    struct sr_audit_segment_reader moved; /* for audit_log_add_moved */
+    struct sr_buf proof;                  /* of the first node, as it was signed */
+    json_t *policy;                       /* of the first node: enabled, reads, retention_ms */
+    json_t *configured;                   /* likewise, in its file */
     json_t
         *unreached; /* of audit_log_add_members: why, for each member that gave no copy; or NULL */
 };
@@ -34,6 +36,9 @@ struct audit_log {
 int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err);
 /* Add the copies of all members that answer. Fails if none does, or with SR_CORRUPT. */
 int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err);
+/* Extend the last copy, which is a node's, by the entries that were moved to the targets of
+ * log->moved. Fails as sr_audit_segments_find. */
+int audit_log_add_moved(struct audit_log *log, struct sr_err *err);
 /* Add the export @path, which is borrowed. SR_IO, SR_CORRUPT. */
 int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *err);
 /* Add the anchors of a manifest, or of all below a directory. SR_INVALID: there is none. */

@@ -68,6 +68,13 @@ void evidence_qualify_audit(struct evidence *evidence)
     if (policy != NULL && !json_is_true(json_object_get(policy, "enabled"))) {
         evidence_say(evidence, EVIDENCE_ATTENTION, "The audit is off: nothing is recorded.");
     }
+    if (err->status == SR_OK && sr_audit_proof_lacks_moved(&evidence->log.copies[0]->proof) &&
+        evidence->query.since_ms <= evidence->first_entry_ms) {
+        evidence_say(evidence, EVIDENCE_UNKNOWN,
+                     "Entries before %s were moved to the backup targets and are not included. Use "
+                     "`strongroom audit search --from URL --recovery-key FILE`.",
+                     sr_rfc3339_text(evidence->first_entry_ms, time));
+    }
     if (err->status == SR_CORRUPT) {
         evidence_say(evidence, EVIDENCE_ATTENTION, "The audit log is not whole: %s", err->text);
     } else if (err->status != SR_OK) {

@@ -8,8 +8,8 @@ strongroom_library(sr_backup_metrics
     LINK sr_base)
 # Claims and the record are changed through a table of functions: no consensus in here.
 strongroom_library(sr_backup_jobs
-    SOURCES backup.c job.c job_complete.c job_due.c job_run.c place.c presence.c prune.c
-        prune_remove.c scheduler.c settle.c subject_keys.c subject_keys_sweep.c
+    SOURCES audit_mover.c backup.c job.c job_complete.c job_due.c job_run.c place.c presence.c
+        prune.c prune_remove.c scheduler.c settle.c subject_keys.c subject_keys_sweep.c
     LINK sr_backup_policy sr_backup_metrics sr_restore)
 # What was shipped is restored, and compared.
 strongroom_library(sr_restore_tests

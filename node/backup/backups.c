@@ -102,6 +102,13 @@ static enum sr_api_error erasure(void *arg, const Strongroom__ErasureChange *wan
                                LAST_CHANGE_TIMEOUT_MS);
 }
 
+static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *wanted)
+{
+    const struct sr_backups *backups = arg;
+    return sr_proposer_audit_change(backups->proposer, wanted, backups->config->name,
+                                    CHANGE_TIMEOUT_MS);
+}
+
 static void shipped(void *arg, const char *target, uint64_t sequence)
 {
     const struct sr_backups *backups = arg;
@@ -124,6 +131,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .level = level,
                                 .change = change,
                                 .erasure = erasure,
+                                .audit = audit,
                                 .shipped = shipped,
                                 .arg = backups};
     struct sr_backup_scheduler_options scheduler = {

@@ -12,6 +12,7 @@
 #include "node/backup/revision_times.h"
 #include "node/backup/schedule.h"
 #include "node/config/offsite.h"
+#include "proto/audit.pb-c.h"
 #include "proto/subjects.pb-c.h"
 #include "storage/keys/archive_key.h"
 #include "storage/state/backups.h"
@@ -32,6 +33,7 @@ struct sr_backup_env {
     /* Propose @change, and wait until this node has applied it. */
     enum sr_api_error (*change)(void *arg, const Strongroom__OffsiteChange *change);
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */
+    enum sr_api_error (*audit)(void *arg, const Strongroom__V1__AuditChange *change); /* likewise */
     /* Called when a full backup is in the catalogue; may block. NULL: not called. */
     void (*shipped)(void *arg, const char *target, uint64_t sequence);
     void *arg;

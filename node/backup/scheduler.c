@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The threads of the backup scheduler: one for each job, and the keeper. They look for work every
- * half second, and stop together.
+ * The threads of the backup scheduler: one for each job, the keeper, and the audit mover. They look
+ * for work every half second, and stop together.
  */
 #include "node/backup/scheduler.h"
 
@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
 #include "storage/snapshot/changes.h"
 
@@ -26,7 +27,7 @@
 
 struct thread {
     struct sr_backup_scheduler *scheduler;
-    struct sr_backup_job *job; /* NULL: the keeper */
+    struct sr_backup_job *job; /* NULL: the keeper, or the audit mover */
     pthread_t id;
 };
 
@@ -34,7 +35,8 @@ struct sr_backup_scheduler {
     struct sr_backup_context context;
     struct sr_backup_job jobs[JOBS_MAX];
     unsigned job_count;
-    struct thread threads[JOBS_MAX + 1];
+    struct sr_audit_mover mover;
+    struct thread threads[JOBS_MAX + 2];
     unsigned thread_count;
     pthread_mutex_t mutex;  /* guards what `changed` signals */
     pthread_cond_t changed; /* context.stopping, or a job's wanted */
@@ -149,19 +151,30 @@ static void *run_jobs(void *arg)
     return NULL;
 }
 
-static void start_thread(struct sr_backup_scheduler *scheduler, struct sr_backup_job *job)
+static void *run_mover(void *arg)
+{
+    const struct thread *thread = arg;
+    while (wait_a_round(thread->scheduler, JOB_TICK_MS)) {
+        sr_audit_mover_step(&thread->scheduler->mover);
+    }
+    return NULL;
+}
+
+static void start_thread(struct sr_backup_scheduler *scheduler, void *(*run)(void *arg),
+                         struct sr_backup_job *job)
 {
     struct thread *thread = &scheduler->threads[scheduler->thread_count++];
     *thread = (struct thread){.scheduler = scheduler, .job = job};
-    sr_check(pthread_create(&thread->id, NULL, run_jobs, thread) == 0);
+    sr_check(pthread_create(&thread->id, NULL, run, thread) == 0);
 }
 
 void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
 {
     sr_check(scheduler->thread_count == 0);
-    start_thread(scheduler, NULL);
+    start_thread(scheduler, run_jobs, NULL);
+    start_thread(scheduler, run_mover, NULL);
     for (unsigned i = 0; i < scheduler->job_count; i++) {
-        start_thread(scheduler, &scheduler->jobs[i]);
+        start_thread(scheduler, run_jobs, &scheduler->jobs[i]);
     }
 }
 
@@ -180,6 +193,7 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
             sr_target_cancel(scheduler->jobs[i].keys.apart);
         }
     }
+    sr_audit_mover_cancel(&scheduler->mover);
     for (unsigned i = 0; i < scheduler->thread_count; i++) {
         pthread_join(scheduler->threads[i].id, NULL);
     }
@@ -210,7 +224,7 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
         changes->full = full;
         scheduler->job_count++;
     }
-    return SR_OK;
+    return sr_audit_mover_open(&scheduler->mover, &scheduler->context, err);
 }
 
 static int read_keys(struct sr_backup_context *context, struct sr_err *err)
@@ -267,6 +281,7 @@ void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler)
     for (unsigned i = 0; i < JOBS_MAX; i++) {
         sr_backup_job_close(&scheduler->jobs[i]);
     }
+    sr_audit_mover_close(&scheduler->mover);
     sr_marks_free(scheduler->context.marks);
     pthread_cond_destroy(&scheduler->changed);
     pthread_mutex_destroy(&scheduler->mutex);
@@ -321,6 +336,7 @@ void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
     for (unsigned i = 0; i < JOBS_MAX; i++) {
         sr_backup_job_close(&scheduler->jobs[i]);
     }
+    sr_audit_mover_close(&scheduler->mover);
     if (successor != NULL) {
         sr_marks_free(successor->context.marks);
         successor->context.marks = scheduler->context.marks;

@@ -35,12 +35,8 @@ static uint64_t backed_up_until(const struct sr_config_offsite *config, struct s
     for (size_t i = 0; i < record->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
         const char *name = i < record->n_chain ? record->chain[i]->target
                                                : config->targets[i - record->n_chain].name;
-        const Strongroom__OffsiteChain *changes =
-            config != NULL && config->changes_every_ms == 0
-                ? NULL
-                : sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
         uint64_t has =
-            sr_backup_audit_since(record, name, changes == NULL ? 0 : changes->until_revision);
+            sr_backup_audit_until(record, name, config == NULL || config->changes_every_ms > 0);
         until = has < until ? has : until;
     }
     strongroom__offsite_record__free_unpacked(record, NULL);

@@ -39,9 +39,10 @@ static int read_piece(struct sr_audit_export *export, struct sr_bytes *ret, stru
 static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err)
 {
     struct sr_audit_export *export = sr_container(copy, struct sr_audit_export, copy);
-    struct sr_bytes piece = {0};
+    struct sr_bytes piece = export->first;
     uint64_t number = copy->at.number + 1;
-    if (read_piece(export, &piece, err) != SR_OK) {
+    export->first.size = 0;
+    if (piece.size == 0 && read_piece(export, &piece, err) != SR_OK) {
         return sr_err_prefix(err, "at entry %" PRIu64, number);
     }
     if (!sr_audit_block_open(piece, ret)) {
@@ -55,6 +56,22 @@ static int next_block(struct sr_audit_copy *copy, struct sr_audit_block *ret, st
     return SR_OK;
 }
 
+/* The first block shows whether the file includes the moved entries. */
+static int find_start(struct sr_audit_export *export, struct sr_err *err)
+{
+    struct sr_audit_proof *proof = &export->copy.proof;
+    struct sr_audit_block block;
+    if (!sr_audit_proof_lacks_moved(proof)) {
+        return SR_OK;
+    }
+    int status = read_piece(export, &export->first, err);
+    if (status == SR_OK && sr_audit_block_open(export->first, &block) &&
+        block.first <= proof->mark.base.number) {
+        proof->mark = proof->expiry;
+    }
+    return status;
+}
+
 int sr_audit_export_open(FILE *file, const char *name, struct sr_audit_export *ret,
                          struct sr_err *err)
 {
@@ -63,7 +80,8 @@ int sr_audit_export_open(FILE *file, const char *name, struct sr_audit_export *r
     if (read_piece(ret, &piece, err) != SR_OK) {
         return sr_err_prefix(err, "%s: in the proof", name);
     }
-    return sr_audit_proof_open(piece, &ret->copy.proof, err) == SR_OK
+    return sr_audit_proof_open(piece, &ret->copy.proof, err) == SR_OK &&
+                   find_start(ret, err) == SR_OK
                ? SR_OK
                : sr_err_prefix(err, "%s", name);
 }

@@ -17,6 +17,7 @@ struct sr_audit_export {
     struct sr_audit_copy copy;
     FILE *file;
     struct sr_buf piece;
+    struct sr_bytes first; /* in @piece: the first block, if it was read ahead */
 };
 
 /* Read the proof of @file, which is taken over. @name is borrowed. Close @ret, also after

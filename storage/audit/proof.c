@@ -107,6 +107,9 @@ int sr_audit_proof_open(struct sr_bytes document, struct sr_audit_proof *ret, st
     if (ret->said != NULL && ret->said->mark.len > 0) {
         status = sr_audit_mark_open(ret->said->mark, &ret->mark, err);
     }
+    if (status == SR_OK && ret->said != NULL && ret->said->expiry_mark.len > 0) {
+        status = sr_audit_mark_open(ret->said->expiry_mark, &ret->expiry, err);
+    }
     if (status == SR_OK && (ret->said == NULL || !take_links(ret))) {
         status = sr_err_set(err, SR_CORRUPT, "edited: it is malformed");
     }

@@ -34,9 +34,16 @@ struct sr_audit_proof {
     Strongroom__V1__AuditProof *said;
     uint8_t signer[SR_SIGNING_BYTES];
     struct sr_audit_mark mark;                      /* zeros: nothing was pruned */
+    struct sr_audit_mark expiry;                    /* entries from here to @mark were moved */
     struct sr_audit_link links[SR_AUDIT_LINKS_MAX]; /* said->n_links */
     struct sr_audit_link head;
 };
+
+/* Whether entries that have not expired are at the backup targets instead of in this copy. */
+static inline bool sr_audit_proof_lacks_moved(const struct sr_audit_proof *proof)
+{
+    return proof->expiry.base.number < proof->mark.base.number;
+}
 
 /* Append the document of @said to @out. SR_CRYPTO. */
 int sr_audit_proof_sign(const Strongroom__V1__AuditProof *said,

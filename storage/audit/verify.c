@@ -75,7 +75,8 @@ static int meet_others(const struct sr_audit_check *check, const struct sr_audit
 static void find_prune_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct sr_audit_copy *copy = arg;
-    if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("audit.prune")) &&
+    const char *operation = sr_audit_proof_lacks_moved(&copy->proof) ? "audit.move" : "audit.prune";
+    if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of(operation)) &&
         sr_bytes_equal(entry->fields[SR_AUDIT_DETAIL], sr_bytes_of(copy->proof.mark.detail))) {
         copy->prune_entry = entry->number;
     }

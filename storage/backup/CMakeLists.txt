@@ -8,5 +8,5 @@ strongroom_library(sr_archive
 strongroom_library(sr_restore
     SOURCES fetch.c fetch_all.c parallel.c plan.c plan_base.c plan_check.c plan_clock.c plan_list.c
         plan_manifests.c plan_signer.c restore_test.c restore_test_place.c rfc3339.c stage.c
-        subject_keys.c subject_keys_fetch.c verify.c verify_archive.c
+        audit_segment.c subject_keys.c subject_keys_fetch.c verify.c verify_archive.c
     LINK sr_target sr_archive)

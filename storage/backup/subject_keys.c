@@ -20,6 +20,8 @@
 #define LABEL  "strongroom subject keys 1"
 #define FOLDER "subjects"
 
+const char SR_OBJECT_ANY_SIGNER[] = "";
+
 void sr_subject_keys_name(struct sr_subject_keys_name *name)
 {
     (void)snprintf(name->text, sizeof(name->text),
@@ -90,13 +92,14 @@ static int seal_plain(const char *name, const struct sr_archive_keyring *ring, s
     return status;
 }
 
-static int sign(struct sr_subject_keys_name name, const struct sr_buf *wrapped,
+static int sign(const char *name, const struct sr_buf *wrapped,
                 const struct sr_archive_secret *secret, const Strongroom__OffsiteRecord *catalogue,
                 struct sr_buf *file, struct sr_err *err)
 {
     struct sr_manifest_draft signers = {.manifest = STRONGROOM__MANIFEST__INIT};
     Strongroom__SubjectKeys said = STRONGROOM__SUBJECT_KEYS__INIT;
     uint8_t digest[SR_SHA256_BYTES];
+    char object[SR_TARGET_NAME_MAX];
     struct sr_buf payload = {0};
     size_t sealed_size = file->size;
     int status = sr_sha256((struct sr_bytes){file->data, file->size}, digest, err);
@@ -105,7 +108,8 @@ static int sign(struct sr_subject_keys_name name, const struct sr_buf *wrapped,
     }
     signers.manifest.kind = SR_ARCHIVE_FULL;
     sr_signers_tell(&signers, catalogue, secret->public_key);
-    said.object = name.text;
+    (void)snprintf(object, sizeof(object), "%s", name);
+    said.object = object;
     said.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     said.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
     said.former_keys = signers.manifest.former_keys;
@@ -119,22 +123,27 @@ static int sign(struct sr_subject_keys_name name, const struct sr_buf *wrapped,
     return status;
 }
 
+int sr_object_encrypt(const char *name, const struct sr_archive_keyring *ring,
+                      const Strongroom__OffsiteRecord *catalogue, struct sr_buf *file,
+                      struct sr_err *err)
+{
+    struct sr_buf wrapped = {0};
+    int status = seal_plain(name, ring, file, &wrapped, err);
+    if (status == SR_OK) {
+        status = sign(name, &wrapped, ring->secret, catalogue, file, err);
+    }
+    sr_buf_close(&wrapped);
+    return status;
+}
+
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureRecord *record, struct sr_subjects *table,
                          const struct sr_archive_keyring *ring,
                          const Strongroom__OffsiteRecord *catalogue, struct sr_buf *ret_file,
                          struct sr_err *err)
 {
-    struct sr_buf wrapped = {0};
     int status = pack_plain(name->point, *record, table, ret_file, err);
-    if (status == SR_OK) {
-        status = seal_plain(name->text, ring, ret_file, &wrapped, err);
-    }
-    if (status == SR_OK) {
-        status = sign(*name, &wrapped, ring->secret, catalogue, ret_file, err);
-    }
-    sr_buf_close(&wrapped);
-    return status;
+    return status == SR_OK ? sr_object_encrypt(name->text, ring, catalogue, ret_file, err) : status;
 }
 
 /* ---- Opening ---- */
@@ -219,7 +228,8 @@ int sr_subject_keys_open(const char *name, const char *fingerprint,
     const Strongroom__SubjectKeys *said = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
         &strongroom__subject_keys__descriptor, &arena, payload, size, NULL);
     status =
-        said != NULL && is_trusted(said, signer, fingerprint)
+        said != NULL &&
+                (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(said, signer, fingerprint))
             ? check_said(said, name, file, err)
             : sr_err_set(err, SR_CORRUPT, "foreign: another key has signed it, or a newer version");
     if (status == SR_OK && ring != NULL) {

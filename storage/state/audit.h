@@ -9,6 +9,9 @@
 #include "proto/audit.pb-c.h"
 #include "storage/mvcc/store.h"
 
+/* Blocks that one mark removes from the database. One flush deletes them all. */
+#define SR_AUDIT_MARK_BLOCKS_MAX 20000
+
 /* The epoch of the record; 0: the audit was never on. Costs one atomic read. */
 uint64_t sr_store_audit_epoch(const struct sr_store *store);
 

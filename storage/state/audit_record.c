@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The record of the audit log, and the commands that change it: the policy, and pruning.
+ * The record of the audit log, and the commands that change it: the policy, pruning, and moving.
  */
 #include <string.h>
 
@@ -12,6 +12,11 @@
 #include "storage/state/apply_internal.h"
 #include "storage/state/audit.h"
 #include "storage/state/backups.h"
+
+/* Moved entries expire in groups, each of which spans this fraction of the retention. */
+#define MOVED_GROUPS 128
+/* If nothing expires for a long time, the last group grows instead of the record. */
+#define MOVED_GROUPS_MAX ((size_t)2 * MOVED_GROUPS)
 
 /* ---- The record ---- */
 
@@ -227,33 +232,105 @@ static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link,
     return status;
 }
 
+/* How many groups of moved entries end at or before the entry @number. */
+static size_t count_moved(const Strongroom__V1__AuditRecord *record, uint64_t number)
+{
+    size_t count = 0;
+    while (count < record->n_moved && record->moved[count]->number <= number) {
+        count++;
+    }
+    return count;
+}
+
+static bool ends_moved(const Strongroom__V1__AuditRecord *record, const struct sr_audit_link *link)
+{
+    size_t count = count_moved(record, link->number);
+    const Strongroom__V1__AuditMoved *last = count > 0 ? record->moved[count - 1] : NULL;
+    return last != NULL && last->number == link->number &&
+           sr_bytes_equal((struct sr_bytes){last->hash.data, last->hash.len},
+                          (struct sr_bytes){link->hash, sizeof(link->hash)});
+}
+
 /* One wrong clock must not wipe out the log. So the first member only says what has expired, and a
  * second one prunes. */
 static int prune(struct sr_store *store, Strongroom__V1__AuditRecord next,
-                 const Strongroom__V1__AuditPrune *wanted, struct sr_err *err)
+                 const Strongroom__V1__AuditPrune *wanted, const struct sr_audit_mark *mark,
+                 struct sr_err *err)
+{
+    if (!is_alone(store) &&
+        (mark->base.number > next.expired || wanted->member_id == next.expired_by)) {
+        next.expired = mark->base.number;
+        next.expired_by = wanted->member_id;
+        return install(store, next, err);
+    }
+    store->applying->audit.is_silent = false;
+    if (mark->base.number >= store->apply.audit.base.number) {
+        store->apply.audit.base = mark->base;
+        next.mark = wanted->mark;
+    }
+    size_t expired_groups = count_moved(&next, mark->base.number);
+    next.n_moved -= expired_groups;
+    next.moved = next.n_moved > 0 ? next.moved + expired_groups : NULL;
+    next.expiry_mark = wanted->mark;
+    next.expired = 0;
+    return install(store, next, err);
+}
+
+/* A move depends on no clock and loses no entry, so one member decides it. */
+static int move(struct sr_store *store, Strongroom__V1__AuditRecord next,
+                const Strongroom__V1__AuditPrune *wanted, struct sr_audit_mark *mark,
+                struct sr_err *err)
+{
+    Strongroom__V1__AuditMoved *groups[MOVED_GROUPS_MAX];
+    Strongroom__V1__AuditMoved group = STRONGROOM__V1__AUDIT_MOVED__INIT;
+    uint64_t span_ms = next.policy->retention_ms / MOVED_GROUPS + 1;
+    size_t count = 0;
+    for (; count < next.n_moved && count < MOVED_GROUPS_MAX; count++) {
+        groups[count] = next.moved[count];
+    }
+    group.number = mark->base.number;
+    group.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, mark->base.hash};
+    group.newest_ms = wanted->newest_ms;
+    uint64_t last_ms = count > 0 ? groups[count - 1]->newest_ms : 0;
+    if (count == MOVED_GROUPS_MAX ||
+        (count > 0 && last_ms / span_ms == group.newest_ms / span_ms)) {
+        group.newest_ms = last_ms > group.newest_ms ? last_ms : group.newest_ms;
+        count--;
+    }
+    if (count == 0 || next.expired > groups[count - 1]->number) {
+        next.expired = 0; /* it may no longer be the end of a group */
+    }
+    groups[count] = &group;
+    next.moved = groups;
+    next.n_moved = count + 1;
+    next.mark = wanted->mark;
+    store->apply.audit.base = mark->base;
+    store->applying->audit.is_silent = false;
+    return install(store, next, err);
+}
+
+/* Prune or move. A mark that is invalid or outdated changes nothing. */
+static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditRecord *record,
+                      const Strongroom__V1__AuditPrune *wanted, bool is_move, struct sr_err *err)
 {
     struct sr_auditing *audit = &store->applying->audit;
     struct sr_audit_mark mark;
-    bool is_valid = next.policy->enabled && sr_audit_mark_open(wanted->mark, &mark, err) == SR_OK &&
-                    is_our_key(store, mark.signer) &&
-                    mark.base.number > store->apply.audit.base.number;
-    int status = is_valid ? is_on_chain(store, &mark.base, &is_valid, err) : SR_OK;
+    int status = SR_OK;
+    bool is_valid = record->policy->enabled &&
+                    sr_audit_mark_open(wanted->mark, &mark, err) == SR_OK &&
+                    is_our_key(store, mark.signer);
+    if (is_valid && mark.base.number > store->apply.audit.base.number) {
+        status = is_on_chain(store, &mark.base, &is_valid, err);
+    } else {
+        is_valid = is_valid && !is_move && ends_moved(record, &mark.base);
+    }
     audit->is_silent = true;
     if (status != SR_OK || !is_valid) {
         return status;
     }
-    if (is_alone(store) ||
-        (mark.base.number <= next.expired && wanted->member_id != next.expired_by)) {
-        audit->is_silent = false;
-        sr_buf_append(&audit->description.detail, mark.detail, strlen(mark.detail));
-        store->apply.audit.base = mark.base;
-        next.mark = wanted->mark;
-        next.expired = 0;
-    } else {
-        next.expired = mark.base.number;
-        next.expired_by = wanted->member_id;
-    }
-    return install(store, next, err);
+    sr_buf_append(&audit->description.detail, mark.detail, strlen(mark.detail));
+    return is_move ? move(store, *record, wanted, &mark, err)
+                   : prune(store, *record, wanted, &mark, err);
 }
 
 int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,
@@ -265,7 +342,9 @@ int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *c
     }
     Strongroom__V1__AuditRecord *record = unpack(store->parts[SR_PART_AUDIT]);
     if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
-        status = prune(store, *record, change->prune, err);
+        status = apply_mark(store, record, change->prune, false, err);
+    } else if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
+        status = apply_mark(store, record, change->move, true, err);
     } else {
         bool extends = change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
         Strongroom__V1__AuditRecord next = *record;

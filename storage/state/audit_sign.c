@@ -12,9 +12,6 @@
 
 #define DAY_MS UINT64_C(86400000)
 
-/* One flush deletes what one mark prunes. */
-#define PRUNED_BLOCKS_MAX 20000
-
 /* ---- Proofs ---- */
 
 struct draft {
@@ -91,6 +88,7 @@ int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, 
         draft.said.member_id = store->options.member_id;
         draft.said.time_ms = now_ms;
         draft.said.mark = record->mark;
+        draft.said.expiry_mark = record->expiry_mark;
         status = sign_proof(store, &draft, out, err);
     }
     sr_audit_record_free(record);
@@ -113,7 +111,8 @@ static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_m
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     struct sr_audit_block block;
     int status = SR_OK;
-    for (size_t i = 0; i < PRUNED_BLOCKS_MAX && cursor.at.number < cursor.span.head.number; i++) {
+    for (size_t i = 0; i < SR_AUDIT_MARK_BLOCKS_MAX && cursor.at.number < cursor.span.head.number;
+         i++) {
         uint64_t newest_ms = 0;
         status = sr_audit_next(&cursor, &block, err);
         status =
@@ -131,6 +130,34 @@ static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_m
     return status;
 }
 
+/* The same for entries that were moved. */
+static void find_expired_moved(const Strongroom__V1__AuditRecord *record, uint64_t now_ms,
+                               uint64_t before_ms, uint64_t until_max, struct sr_audit_link *ret)
+{
+    for (size_t i = 0; i < record->n_moved; i++) {
+        const Strongroom__V1__AuditMoved *group = record->moved[i];
+        if (group->newest_ms > now_ms) {
+            continue; /* a clock was wrong: it expires with the groups after it */
+        }
+        if (group->number > until_max || group->newest_ms >= before_ms ||
+            group->hash.len != sizeof(ret->hash)) {
+            return;
+        }
+        ret->number = group->number;
+        memcpy(ret->hash, group->hash.data, sizeof(ret->hash));
+    }
+}
+
+/* Moved entries expire first, unless a wrong clock has dated all of them in the future. */
+static bool waits_for_moved(const Strongroom__V1__AuditRecord *record, uint64_t now_ms)
+{
+    bool waits = false;
+    for (size_t i = 0; i < record->n_moved; i++) {
+        waits |= record->moved[i]->newest_ms <= now_ms;
+    }
+    return waits;
+}
+
 int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
                           uint64_t until_max, struct sr_buf *out, struct sr_err *err)
 {
@@ -142,9 +169,13 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
         return SR_OK;
     }
     int status = sr_view_open(store, &view, err);
-    status = status == SR_OK ? find_expired(view, now_ms, now_ms - retention_ms, slack_ms,
-                                            until_max, &base, err)
-                             : status;
+    Strongroom__V1__AuditRecord *record = sr_store_audit(store); /* not older than the view */
+    if (waits_for_moved(record, now_ms)) {
+        find_expired_moved(record, now_ms, now_ms - retention_ms, until_max, &base);
+    } else if (status == SR_OK) {
+        status = find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, &base, err);
+    }
+    sr_audit_record_free(record);
     sr_view_close(view);
     if (status == SR_OK && base.number > 0) {
         status = sr_store_archive_secret(store, &secret, err);

@@ -182,3 +182,11 @@ uint64_t sr_backup_audit_since(const Strongroom__OffsiteRecord *record, const ch
     }
     return chain == NULL ? 0 : chain->audit_until;
 }
+
+uint64_t sr_backup_audit_until(const Strongroom__OffsiteRecord *record, const char *target,
+                               bool with_changes)
+{
+    const Strongroom__OffsiteChain *changes =
+        with_changes ? sr_backup_chain(record, target, SR_ARCHIVE_CHANGES) : NULL;
+    return sr_backup_audit_since(record, target, changes == NULL ? 0 : changes->until_revision);
+}

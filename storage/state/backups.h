@@ -96,6 +96,10 @@ bool sr_backup_watch_look(struct sr_backup_watch *watch, const Strongroom__Offsi
  * after revision @since. */
 uint64_t sr_backup_audit_since(const Strongroom__OffsiteRecord *record, const char *target,
                                int64_t since);
+/* The last entry of the audit log in the backups at @target. Later ones must stay in the database,
+ * or its backups would have a gap. @with_changes: incremental backups are made. */
+uint64_t sr_backup_audit_until(const Strongroom__OffsiteRecord *record, const char *target,
+                               bool with_changes);
 /* How many backups the present archive secret has sealed, at the targets that @record knows. */
 uint64_t sr_backup_secret_uses(const Strongroom__OffsiteRecord *record);
 

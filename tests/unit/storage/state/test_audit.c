@@ -236,6 +236,53 @@ static void pruning_takes_two_clocks_and_our_key(void **state)
     assert_true(sr_gauge_read(&fixture->store->metrics.audit_bytes) < bytes / 2);
 }
 
+/* A command that moves the entries up to @last. Make it before any are moved. */
+static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
+{
+    struct sr_buf mark = {0};
+    assert_int_equal(sr_audit_mark_expired(fixture->store, 999999, 1000, last, &mark, NULL), SR_OK);
+    Strongroom__Command *command = pruning(&mark, 1);
+    command->audit->change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
+    command->audit->move->newest_ms = last;
+    return command;
+}
+
+static uint64_t expired_until(struct fixture *fixture)
+{
+    Strongroom__V1__AuditRecord *record = sr_store_audit(fixture->store);
+    struct sr_audit_mark mark = {0};
+    if (record->expiry_mark.len > 0) {
+        assert_int_equal(sr_audit_mark_open(record->expiry_mark, &mark, NULL), SR_OK);
+    }
+    sr_audit_record_free(record);
+    return mark.base.number;
+}
+
+static void moved_entries_expire_in_order_and_by_two_clocks(void **state)
+{
+    struct fixture *fixture = *state;
+    fill(fixture, 300);
+    Strongroom__Command *later = moving(fixture, 200);
+    applied(fixture, moving(fixture, 100));
+    applied(fixture, later);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+
+    (void)prune_at(fixture, 1, 1099);
+    (void)prune_at(fixture, 2, 1099);
+    (void)prune_at(fixture, 1, 999999);
+    (void)prune_at(fixture, 1, 999999);
+    assert_int_equal(expired_until(fixture), 0);
+    assert_int_equal(prune_at(fixture, 2, 1150), 200);
+    assert_int_equal(expired_until(fixture), 100);
+    (void)prune_at(fixture, 1, 1290);
+    assert_int_equal(prune_at(fixture, 2, 1290), 200);
+    assert_int_equal(expired_until(fixture), 200);
+    (void)prune_at(fixture, 1, 1290);
+    assert_int_equal(prune_at(fixture, 2, 1290), 289);
+    assert_int_equal(expired_until(fixture), 289);
+}
+
 static void a_broken_snapshot_goes_on_within_the_audit_log(void **state)
 {
     struct fixture *fixture = *state;
@@ -290,6 +337,7 @@ int main(void)
         commands_test(a_failed_transaction_names_every_key_that_it_observed),
         commands_test(the_longest_range_is_named_in_full_unless_it_is_rejected),
         commands_test(pruning_takes_two_clocks_and_our_key),
+        commands_test(moved_entries_expire_in_order_and_by_two_clocks),
         commands_test(a_broken_snapshot_goes_on_within_the_audit_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,329 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The leader moves a segment as soon as its log is too large. Any other member does so if its own
+ * log has been too large for half of claim_timeout_ms without a move.
+ */
+#include "node/backup/audit_mover.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/log.h"
+#include "storage/audit/proof.h"
+#include "storage/backup/audit_segment.h"
+#include "storage/backup/subject_keys.h"
+#include "storage/mvcc/audit_table.h"
+#include "storage/state/audit.h"
+
+#define DAY_MS UINT64_C(86400000)
+#define MS_NS  UINT64_C(1000000)
+
+/* Blocks are moved while the log exceeds this percentage of its budget. */
+#define MOVE_ABOVE_PERCENT 75
+/* A segment is this fraction of the budget, within the limits below. */
+#define SEGMENT_DIVISOR   8
+#define SEGMENT_BYTES_MIN ((size_t)16 * 1024)
+#define SEGMENT_BYTES_MAX ((size_t)4 * 1024 * 1024)
+#define DELETE_BATCH      256
+#define DELETE_RETRY_MS   UINT64_C(600000)
+
+int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_context *context,
+                        struct sr_err *err)
+{
+    const struct sr_config_offsite *config = context->config;
+    int status = SR_OK;
+    mover->context = context;
+    for (unsigned i = 0; status == SR_OK && i < config->targets_count; i++) {
+        struct sr_target_config target = sr_config_target_of(config, &config->targets[i]);
+        status = sr_target_open(&target, &mover->targets[i].target, err);
+    }
+    return status;
+}
+
+void sr_audit_mover_cancel(struct sr_audit_mover *mover)
+{
+    for (size_t i = 0; i < SR_BACKUP_TARGETS_MAX && mover->targets[i].target != NULL; i++) {
+        sr_target_cancel(mover->targets[i].target);
+    }
+}
+
+void sr_audit_mover_close(struct sr_audit_mover *mover)
+{
+    for (size_t i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
+        sr_target_close(mover->targets[i].target);
+        mover->targets[i].target = NULL;
+    }
+}
+
+static uint64_t now_ns(const struct sr_audit_mover *mover)
+{
+    return mover->context->env.monotonic_ns(mover->context->env.arg);
+}
+
+/* ---- Moving ---- */
+
+struct move {
+    const Strongroom__OffsiteRecord *catalogue;
+    struct sr_archive_secret *secret;
+    struct sr_audit_span span;
+    struct sr_buf blocks;
+    uint64_t newest_ms;
+};
+
+/* The last entry that the backups at every target have. SR_REFUSED: this member cannot reach every
+ * target. */
+static int find_backed_up(const struct sr_config_offsite *config,
+                          const Strongroom__OffsiteRecord *catalogue, uint64_t *ret,
+                          struct sr_err *err)
+{
+    *ret = config->targets_count > 0 ? UINT64_MAX : 0;
+    for (unsigned i = 0; i < config->targets_count; i++) {
+        uint64_t has =
+            sr_backup_audit_until(catalogue, config->targets[i].name, config->changes_every_ms > 0);
+        *ret = has < *ret ? has : *ret;
+    }
+    for (size_t i = 0; i < catalogue->n_chain; i++) {
+        bool is_configured = false;
+        for (unsigned k = 0; k < config->targets_count; k++) {
+            is_configured |= strcmp(config->targets[k].name, catalogue->chain[i]->target) == 0;
+        }
+        if (!is_configured) {
+            return sr_err_set(err, SR_REFUSED,
+                              "the target %s is not in this node's configuration: add it, or run "
+                              "`strongroom snapshot forget`",
+                              catalogue->chain[i]->target);
+        }
+    }
+    return SR_OK;
+}
+
+static void keep_newest(void *arg, const struct sr_audit_entry *entry)
+{
+    uint64_t *newest_ms = arg;
+    *newest_ms = entry->time_ms > *newest_ms ? entry->time_ms : *newest_ms;
+}
+
+/* Read the oldest blocks. SR_AGAIN: those up to the entry @until do not fill a segment. */
+static int read_segment(struct sr_store *store, uint64_t until, struct move *move,
+                        struct sr_err *err)
+{
+    size_t bytes =
+        (size_t)sr_gauge_read(&sr_store_metrics(store)->audit_budget_bytes) / SEGMENT_DIVISOR;
+    bytes = bytes < SEGMENT_BYTES_MIN ? SEGMENT_BYTES_MIN : bytes;
+    bytes = bytes > SEGMENT_BYTES_MAX ? SEGMENT_BYTES_MAX : bytes;
+    struct sr_view *view = NULL;
+    int status = sr_view_open(store, &view, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    struct sr_audit_block block;
+    sr_buf_reserve(&move->blocks, bytes + SR_AUDIT_BLOCK_BYTES_MAX + sizeof(uint32_t));
+    for (size_t i = 0; status == SR_OK && i < SR_AUDIT_MARK_BLOCKS_MAX && move->blocks.size < bytes;
+         i++) {
+        status = cursor.at.number < until && cursor.at.number < cursor.span.head.number
+                     ? sr_audit_next(&cursor, &block, err)
+                     : sr_err_set(err, SR_AGAIN, "the oldest entries are not backed up yet");
+        if (status == SR_OK) {
+            sr_audit_block_pack(&block, &move->blocks);
+            status = sr_audit_block_each(&block, keep_newest, &move->newest_ms, err);
+        }
+    }
+    move->span = (struct sr_audit_span){cursor.span.base, cursor.at};
+    sr_audit_cursor_close(&cursor);
+    sr_view_close(view);
+    return sr_audit_judge(store, status, err);
+}
+
+/* Upload the segment to the target at @index. Then download it, and verify and decrypt it. */
+static int upload(struct sr_audit_mover *mover, unsigned index, const struct move *move,
+                  struct sr_err *err)
+{
+    const struct sr_backup_context *context = mover->context;
+    const struct sr_config_target *config = &context->config->targets[index];
+    struct sr_mover_target *to = &mover->targets[index];
+    const struct sr_archive_keyring ring = {.secret = move->secret,
+                                            .recovery = context->recovery,
+                                            .recovery_count = context->recovery_count};
+    const struct sr_audit_segment segment = {
+        .place = sr_backup_place(move->catalogue, config->name, context->cluster_id),
+        .last = move->span.head.number,
+        .last_hash = sr_get_u64(move->span.head.hash),
+        .after = move->span.base.number,
+        .after_hash = sr_get_u64(move->span.base.hash)};
+    struct sr_target_put_options options = {.replace = true};
+    char name[SR_TARGET_NAME_MAX];
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    struct sr_buf file = {0};
+    if (config->lock != SR_TARGET_LOCK_NONE) {
+        options.retain_until_ms =
+            context->env.wall_ms(context->env.arg) + config->lock_days * DAY_MS;
+    }
+    sr_audit_segment_name(&segment, name);
+    sr_fingerprint(move->secret->public_key, fingerprint);
+    sr_buf_reserve(&file, move->blocks.size + SR_ARCHIVE_WRAPPED_BYTES_MAX);
+    sr_buf_append(&file, move->blocks.data, move->blocks.size);
+    int status = to->probed ? SR_OK : sr_target_probe(to->target, false, err);
+    to->probed = status == SR_OK;
+    status = status == SR_OK ? sr_object_encrypt(name, &ring, move->catalogue, &file, err) : status;
+    status = status == SR_OK
+                 ? sr_target_put_bytes(to->target, name, file.data, file.size, &options, err)
+                 : status;
+    status = status == SR_OK ? sr_subject_keys_get(to->target, name, fingerprint, &ring, &file, err)
+                             : status;
+    sr_buf_wipe(&file);
+    return status;
+}
+
+static int propose(const struct sr_backup_context *context, const struct move *move,
+                   struct sr_err *err)
+{
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__V1__AuditPrune moved = STRONGROOM__V1__AUDIT_PRUNE__INIT;
+    struct sr_buf mark = {0};
+    int status = sr_audit_mark_sign(&move->span.head, move->secret->signing_seed, &mark, err);
+    moved.mark = (ProtobufCBinaryData){mark.size, mark.data};
+    moved.newest_ms = move->newest_ms;
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
+    change.move = &moved;
+    enum sr_api_error error =
+        status == SR_OK ? context->env.audit(context->env.arg, &change) : SR_API_NONE;
+    sr_buf_close(&mark);
+    return error == SR_API_NONE ? status
+                                : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
+}
+
+static int move_segment(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalogue,
+                        struct sr_err *err)
+{
+    const struct sr_backup_context *context = mover->context;
+    struct move move = {.catalogue = catalogue};
+    uint64_t until = 0;
+    int status = find_backed_up(context->config, catalogue, &until, err);
+    status = status == SR_OK ? read_segment(context->store, until, &move, err) : status;
+    status = status == SR_OK ? sr_store_archive_secret(context->store, &move.secret, err) : status;
+    for (unsigned i = 0; status == SR_OK && i < context->config->targets_count; i++) {
+        status = upload(mover, i, &move, err);
+    }
+    status = status == SR_OK ? propose(context, &move, err) : status;
+    if (status == SR_OK &&
+        sr_store_audit_span(context->store).base.number == move.span.head.number) {
+        mover->base = move.span.head.number;
+        sr_log(SR_LOG_INFO, "audit", "entries moved to the backup targets",
+               "first=%" PRIu64 " last=%" PRIu64, move.span.base.number + 1, move.span.head.number);
+    }
+    sr_archive_secret_free(move.secret);
+    sr_buf_wipe(&move.blocks);
+    return status;
+}
+
+static void move_if_due(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalogue)
+{
+    const struct sr_backup_context *context = mover->context;
+    const struct sr_store_metrics *metrics = sr_store_metrics(context->store);
+    int64_t bytes = sr_gauge_read(&metrics->audit_bytes);
+    uint64_t base = sr_store_audit_span(context->store).base.number;
+    uint64_t wait_ns = context->config->claim_timeout_ms * MS_NS / 2;
+    struct sr_err err = {0};
+    if (bytes <= sr_gauge_read(&metrics->audit_budget_bytes) / 100 * MOVE_ABOVE_PERCENT) {
+        mover->move_ns = 0;
+        return;
+    }
+    if (mover->move_ns == 0 || base != mover->base) {
+        bool is_leader = context->env.rank(context->env.arg) == SR_RANK_LEADER;
+        mover->move_ns = now_ns(mover) + (is_leader ? 0 : wait_ns);
+        mover->base = base;
+    }
+    /* After a move, wait for the flush that shows the new size, but not forever. */
+    if (now_ns(mover) < mover->move_ns + (bytes == mover->moved_bytes ? wait_ns : 0)) {
+        return;
+    }
+    int status = move_segment(mover, catalogue, &err);
+    mover->moved_bytes = status == SR_OK ? bytes : 0;
+    mover->move_ns = now_ns(mover) + (status == SR_OK ? 0 : wait_ns);
+    if (status != SR_OK && status != SR_CLOSED) {
+        sr_log(SR_LOG_WARN, "audit", "cannot move entries to the backup targets, retrying",
+               "reason=\"%s\"", err.text);
+    }
+}
+
+/* ---- Deleting ---- */
+
+struct expired {
+    uint64_t until;
+    struct sr_audit_segment segments[DELETE_BATCH];
+    size_t count;
+};
+
+/* Segments are listed in the order of their last entries. */
+static int add_expired(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct expired *expired = arg;
+    struct sr_audit_segment segment;
+    (void)err;
+    if (!sr_audit_segment_parse(object->name, &segment)) {
+        return SR_OK;
+    }
+    if (segment.last > expired->until || expired->count == DELETE_BATCH) {
+        return SR_LIMIT;
+    }
+    expired->segments[expired->count++] = segment;
+    return SR_OK;
+}
+
+/* Delete one batch of this cluster's segments that end at or before the entry @until. */
+static void delete_expired(struct sr_audit_mover *mover, unsigned index,
+                           const Strongroom__OffsiteRecord *catalogue, uint64_t until)
+{
+    const char *target = mover->context->config->targets[index].name;
+    struct sr_mover_target *at = &mover->targets[index];
+    struct expired expired = {.until = until};
+    struct sr_err err = {0};
+    char name[SR_TARGET_NAME_MAX];
+    /* Before the first backup, the folder may be that of another cluster with the same id. */
+    if (until <= at->deleted_until || now_ns(mover) < at->delete_ns ||
+        sr_backup_newest(catalogue, target, false) == NULL) {
+        return;
+    }
+    (void)snprintf(name, sizeof(name), SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/",
+                   sr_backup_place(catalogue, target, mover->context->cluster_id));
+    int status = sr_target_list(at->target, name, add_expired, &expired, &err);
+    status = status == SR_LIMIT ? SR_OK : status;
+    for (size_t i = 0; status == SR_OK && i < expired.count; i++) {
+        sr_audit_segment_name(&expired.segments[i], name);
+        status = sr_target_remove(at->target, name, &err);
+        status = status == SR_NOT_FOUND ? SR_OK : status; /* another member was faster */
+    }
+    if (status == SR_OK && expired.count < DELETE_BATCH) {
+        at->deleted_until = until;
+    } else if (status != SR_OK && status != SR_CLOSED) {
+        at->delete_ns = now_ns(mover) + DELETE_RETRY_MS * MS_NS;
+        sr_log(SR_LOG_WARN, "audit", "cannot delete expired entries at a target, retrying",
+               "target=%s reason=\"%s\"", target, err.text);
+    }
+}
+
+void sr_audit_mover_step(struct sr_audit_mover *mover)
+{
+    const struct sr_backup_context *context = mover->context;
+    Strongroom__OffsiteRecord *catalogue = NULL;
+    struct sr_audit_mark expiry;
+    struct sr_err err = {0};
+    if (sr_store_audit_epoch(context->store) == 0 ||
+        context->env.rank(context->env.arg) == SR_RANK_NONE ||
+        sr_store_backups(context->store, &catalogue, &err) != SR_OK) {
+        return;
+    }
+    Strongroom__V1__AuditRecord *record = sr_store_audit(context->store);
+    if (record->policy->enabled) {
+        move_if_due(mover, catalogue);
+    }
+    if (record->expiry_mark.len > 0 &&
+        sr_audit_mark_open(record->expiry_mark, &expiry, &err) == SR_OK) {
+        for (unsigned i = 0; i < context->config->targets_count; i++) {
+            delete_expired(mover, i, catalogue, expiry.base.number);
+        }
+    }
+    sr_audit_record_free(record);
+    strongroom__offsite_record__free_unpacked(catalogue, NULL);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Moves the oldest blocks of the audit log to the backup targets when the log approaches its size
+ * budget, and deletes them there when they have expired (decision 0093).
+ *
+ *   read a segment ──► upload it to every target ──► read each copy back ──► propose the move
+ *
+ * It needs no claim: a segment that is uploaded twice, or whose move is never committed, does no
+ * harm. Inside node/backup only; on a thread of its own; blocks.
+ */
+#ifndef SR_NODE_BACKUP_AUDIT_MOVER_H
+#define SR_NODE_BACKUP_AUDIT_MOVER_H
+
+#include "node/backup/context.h"
+#include "proto/limits.h"
+#include "storage/target/target.h"
+
+struct sr_audit_mover {
+    const struct sr_backup_context *context;
+    struct sr_mover_target {
+        struct sr_target *target;
+        bool probed;
+        uint64_t deleted_until;       /* it has no segment that ends at or before this entry */
+        uint64_t delete_ns;           /* the earliest time for the next attempt to delete */
+    } targets[SR_BACKUP_TARGETS_MAX]; /* in the order of the configuration */
+    uint64_t base;       /* of the log, when last seen, or after this member's last move */
+    uint64_t move_ns;    /* the earliest time for the next move; 0: none is due */
+    int64_t moved_bytes; /* the log's size before the last move; a flush changes it */
+};
+
+/* Open the targets without connecting to them. SR_INVALID, SR_REFUSED. Close @mover in any case. */
+int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_context *context,
+                        struct sr_err *err);
+/* Move one segment if that is due, and delete expired ones. A failure is logged and retried. */
+void sr_audit_mover_step(struct sr_audit_mover *mover);
+void sr_audit_mover_cancel(struct sr_audit_mover *mover); /* any thread */
+void sr_audit_mover_close(struct sr_audit_mover *mover);  /* may be repeated */
+
+#endif

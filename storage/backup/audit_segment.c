@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Names, finds, and reads segments. They are found backward from a known link, so segments of other
+ * clusters, of an abandoned fork, and of an interrupted move are ignored.
+ */
+#include "storage/backup/audit_segment.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "storage/backup/subject_keys.h"
+
+#define LISTED_MAX ((size_t)8 * 1024 * 1024)
+
+void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_TARGET_NAME_MAX])
+{
+    (void)snprintf(out, SR_TARGET_NAME_MAX,
+                   SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/%016" PRIx64 "-%016" PRIx64
+                                           "-%016" PRIx64 "-%016" PRIx64 ".srl",
+                   segment->place, segment->last, segment->last_hash, segment->after,
+                   segment->after_hash);
+}
+
+bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret)
+{
+    uint64_t *fields[] = {&ret->place, &ret->last, &ret->last_hash, &ret->after, &ret->after_hash};
+    const char *at = name + strnlen(name, strlen(SR_AUDIT_SEGMENT_PREFIX));
+    char expected[SR_TARGET_NAME_MAX];
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        char *end = NULL;
+        *fields[i] = strtoull(at, &end, 16);
+        at = end + (*end != 0);
+    }
+    sr_audit_segment_name(ret, expected);
+    return strcmp(name, expected) == 0 && ret->after < ret->last;
+}
+
+/* ---- Finding ---- */
+
+static int add_listed(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct sr_buf *listed = arg;
+    struct sr_audit_segment segment;
+    if (listed->size == LISTED_MAX * sizeof(segment)) {
+        return sr_err_set(err, SR_LIMIT, "more than %zu segments of audit logs", LISTED_MAX);
+    }
+    if (sr_audit_segment_parse(object->name, &segment)) {
+        sr_buf_append(listed, &segment, sizeof(segment));
+    }
+    return SR_OK;
+}
+
+static int newest_first(const void *a, const void *b)
+{
+    uint64_t left = ((const struct sr_audit_segment *)a)->last;
+    uint64_t right = ((const struct sr_audit_segment *)b)->last;
+    return (left < right) - (left > right);
+}
+
+int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t after,
+                           const struct sr_audit_link *until, struct sr_err *err)
+{
+    struct sr_buf *queue = &reader->queue;
+    sr_buf_clear(queue);
+    for (size_t i = 0; i < reader->target_count; i++) {
+        int status =
+            sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed, queue, err);
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    struct sr_audit_segment *list = (void *)queue->data;
+    size_t count = queue->size / sizeof(*list);
+    size_t kept = 0;
+    uint64_t number = until->number;
+    uint64_t hash = sr_get_u64(until->hash);
+    if (count > 0) {
+        qsort(list, count, sizeof(*list), newest_first);
+    }
+    for (size_t i = 0; i < count && number > after; i++) {
+        if (list[i].last == number && list[i].last_hash == hash) {
+            number = list[i].after;
+            hash = list[i].after_hash;
+            list[kept++] = list[i];
+        }
+    }
+    queue->size = kept * sizeof(*list);
+    reader->rest = (struct sr_reader){0};
+    reader->until = until->number;
+    return number <= after
+               ? SR_OK
+               : sr_audit_fault(err, number, "deleted: it was moved, and no --from target has it");
+}
+
+/* ---- Reading ---- */
+
+/* Try each key, and each target until one has an intact copy. */
+static int download(struct sr_audit_segment_reader *reader, const struct sr_audit_segment *segment,
+                    struct sr_err *err)
+{
+    char name[SR_TARGET_NAME_MAX];
+    sr_audit_segment_name(segment, name);
+    int status = sr_err_set(err, SR_NOT_FOUND, "%s no longer exists", name);
+    for (size_t i = 0; status != SR_OK && i < reader->target_count; i++) {
+        struct sr_err why = {0};
+        int got = SR_KEY;
+        for (size_t k = 0; got == SR_KEY && k < reader->key_count; k++) {
+            struct sr_archive_keyring ring = {.recovery_private = reader->keys[k]};
+            got = sr_subject_keys_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER, &ring,
+                                      &reader->plain, &why);
+        }
+        if (got != SR_NOT_FOUND) {
+            status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", why.text);
+        }
+    }
+    reader->rest = sr_reader_of(reader->plain.data, reader->plain.size);
+    return status;
+}
+
+int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t after,
+                           struct sr_audit_block *ret, struct sr_err *err)
+{
+    struct sr_buf *queue = &reader->queue;
+    if (sr_reader_left(&reader->rest) == 0 && queue->size > 0) {
+        queue->size -= sizeof(struct sr_audit_segment);
+        int status = download(reader, (void *)(queue->data + queue->size), err);
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    /* The first segment may begin before @after. */
+    while (sr_audit_block_read(&reader->rest, ret)) {
+        if (ret->end.number > after) {
+            return SR_OK;
+        }
+    }
+    return sr_audit_fault(err, after + 1, "truncated: its segment ends before it");
+}
+
+void sr_audit_segments_close(struct sr_audit_segment_reader *reader)
+{
+    for (size_t i = 0; i < SR_AUDIT_SOURCES_MAX; i++) {
+        sr_target_close(reader->targets[i]);
+        sr_recovery_private_free(reader->keys[i]);
+    }
+    sr_buf_close(&reader->queue);
+    sr_buf_wipe(&reader->plain);
+}

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A segment: consecutive blocks of the audit log that were moved to a backup target (decision 0093,
+ * docs/formats/audit.md). Its name says which part of which chain it holds:
+ *
+ *   audit/CLUSTER/LAST-HASH-AFTER-HASH.srl      hexadecimal
+ *
+ * These functions block. Use a reader on one thread at a time.
+ */
+#ifndef SR_STORAGE_BACKUP_AUDIT_SEGMENT_H
+#define SR_STORAGE_BACKUP_AUDIT_SEGMENT_H
+
+#include "storage/audit/block.h"
+#include "storage/keys/archive_key.h"
+#include "storage/target/target.h"
+
+#define SR_AUDIT_SEGMENT_PREFIX "audit/"
+/* Of the targets, and of the recovery keys, of one reader. */
+#define SR_AUDIT_SOURCES_MAX 8
+
+/* The entries after @after, up to @last. The hashes are the first 8 bytes of those links. */
+struct sr_audit_segment {
+    uint64_t place; /* as sr_backup_place */
+    uint64_t last;
+    uint64_t last_hash;
+    uint64_t after;
+    uint64_t after_hash;
+};
+
+void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_TARGET_NAME_MAX]);
+/* False: @name is not that of a segment. */
+bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret);
+
+/* All zeros at first. The caller adds targets and keys, and the reader owns them. */
+struct sr_audit_segment_reader {
+    struct sr_target *targets[SR_AUDIT_SOURCES_MAX];
+    size_t target_count;
+    struct sr_recovery_private *keys[SR_AUDIT_SOURCES_MAX];
+    size_t key_count;
+    uint64_t until;        /* the last entry that it is prepared to read */
+    struct sr_buf queue;   /* struct sr_audit_segment: those to read, the newest first */
+    struct sr_buf plain;   /* the current segment, */
+    struct sr_reader rest; /* and what is left of it */
+};
+
+/* Find the segments with the entries after @after, up to the link @until. SR_CORRUPT: one is
+ * missing. Any other status comes from a target. */
+int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t after,
+                           const struct sr_audit_link *until, struct sr_err *err);
+/* Get the block after the entry @after, which is below reader->until. It is valid until the next
+ * call. The caller must follow the chain up to a trusted link: that authenticates the blocks, also
+ * those that a former cluster signed. SR_CORRUPT, SR_KEY, or the status of a target. */
+int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t after,
+                           struct sr_audit_block *ret, struct sr_err *err);
+void sr_audit_segments_close(struct sr_audit_segment_reader *reader); /* wipes */
+
+#endif
