@@ -18,20 +18,20 @@ FIRST = "person/the-first-entry"
 @pytest.fixture
 def there(tmp_path):
     """Three nodes with two targets."""
-    shipped = Shipped(tmp_path)
-    shipped.second = tmp_path / "second"
-    shipped.second.mkdir()
-    shipped.nodes[0].offsite["targets"].append({"name": "second", "url": f"file://{shipped.second}"})
-    shipped.nodes[0].offsite["claim_timeout_ms"] = 2000
-    shipped.source = ("--from", shipped.url, "--recovery-key", shipped.key)
-    configure(shipped.nodes, budget_bytes=BUDGET)
+    site = Shipped(tmp_path)
+    site.second = tmp_path / "second"
+    site.second.mkdir()
+    site.nodes[0].offsite["targets"].append({"name": "second", "url": f"file://{site.second}"})
+    site.nodes[0].offsite["claim_timeout_ms"] = 2000
+    site.source = ("--from", site.url, "--recovery-key", site.key)
+    configure(site.nodes, budget_bytes=BUDGET)
     try:
-        shipped.cluster.start()
-        wait_on(shipped.cluster)
-        shipped.cluster.put(FIRST, "x")
-        yield shipped
+        site.cluster.start()
+        wait_on(site.cluster)
+        site.cluster.put(FIRST, "x")
+        yield site
     finally:
-        shipped.cluster.close()
+        site.cluster.close()
 
 
 def fill(cluster):
@@ -53,6 +53,15 @@ def segments(target):
     return sorted(target.glob("audit/*/*.srl"))
 
 
+def audit(cluster, *words):
+    """Run the command again if a move interrupts it, as it advises."""
+    def attempt():
+        result = cluster.strongroom("audit", *words, check=False)
+        assert result.returncode == 0 or "next: run it again" in result.stderr, result.stderr
+        return result if result.returncode == 0 else None
+    return wait_for(attempt, "a pause between two moves")
+
+
 def assert_complete(there, *source):
     entries = search(there.cluster, *(source or there.source))
     assert [entry["entry"] for entry in entries] == list(range(1, len(entries) + 1))
@@ -63,14 +72,23 @@ def test_moved_entries_are_searched_verified_and_restored(there):
     cluster, sr = there.cluster, Command(there.cluster)
     fill(cluster)
     wait_shrunk(cluster)
-    partial = cluster.strongroom("audit", "search", "--key", FIRST, "--operation", "put")
+    partial = audit(cluster, "search", "--key", FIRST, "--operation", "put")
     assert partial.stdout == "" and "NOT included" in partial.stderr and "--from URL" in partial.stderr
     assert_complete(there)
+    audit(cluster, "verify", *there.source, "--manifests", there.target)
+
+    with sr.start("audit", "search", *there.source) as slow:  # it blocks on its output, and a move overtakes it
+        shown = slow.stdout.read(1)
+        log = status(cluster)["log"]
+        fill(cluster)
+        wait_for(lambda: status(cluster)["log"]["first"] > log["first"] + 5, "further moves")
+        rest, error = slow.communicate(timeout=PATIENCE_S)
+        numbers = [int(line.split()[0]) for line in (shown + rest).splitlines()]
+        assert slow.returncode == 0 and numbers == list(range(1, len(numbers) + 1)), error
+    wait_shrunk(cluster)
 
     for name, source in (("complete", there.source), ("partial", ())):
-        def exported(name=name, source=source):  # a move interrupts a partial export
-            return cluster.strongroom("audit", "export", there.path / name, *source, check=False).returncode == 0
-        wait_for(exported, "an export")
+        audit(cluster, "export", there.path / name, *source)
         found = cluster.strongroom("audit", "search", there.path / name, "--key", FIRST, "--operation", "put")
         assert (FIRST in found.stdout, "NOT included" in found.stderr) == (bool(source), not source)
 
