@@ -167,19 +167,19 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
 }
 
 /* Files only: it calls no target, and runs no command for credentials. */
-static int check_offsite(struct sr_err *first, const struct sr_config_offsite *offsite)
+static int check_backup(struct sr_err *first, const struct sr_config_backup *backup)
 {
     struct sr_err err = {0};
     int found = 0;
-    for (unsigned i = 0; i < offsite->recovery_keys_count; i++) {
+    for (unsigned i = 0; i < backup->recovery_keys_count; i++) {
         struct sr_recovery_public key;
-        if (sr_recovery_public_read(offsite->recovery_keys[i], &key, &err) != SR_OK) {
+        if (sr_recovery_public_read(backup->recovery_keys[i], &key, &err) != SR_OK) {
             found += report(first, "offsite.recovery_keys", err.text);
         }
     }
     struct sr_credentials *credentials = sr_secret_alloc(sizeof(*credentials));
-    for (unsigned i = 0; i < offsite->targets_count; i++) {
-        const struct sr_config_target *target = &offsite->targets[i];
+    for (unsigned i = 0; i < backup->targets_count; i++) {
+        const struct sr_config_target *target = &backup->targets[i];
         struct sr_credentials_source source = {.file = target->credentials_file,
                                                .profile = target->profile};
         if (source.file != NULL && sr_credentials_load(&source, credentials, &err) != SR_OK) {
@@ -210,7 +210,7 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
         found += check_tls(first, config, SR_PORT_ADMIN, depth);
     }
     if (config->offsite != NULL) {
-        found += check_offsite(first, config->offsite);
+        found += check_backup(first, config->offsite);
     }
     if (!sr_datadir_is_locked(config->data_dir)) {
         found += check_port(first, "client.listen", config->client.listen);

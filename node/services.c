@@ -46,7 +46,7 @@ static void get_version(void *arg, uint64_t member, char *ret)
     sr_peers_version(sr_consensus_peers(node->consensus), member, ret);
 }
 
-static void get_offsite(void *arg, struct sr_backup_scheduler_view *ret)
+static void get_backup_view(void *arg, struct sr_backup_scheduler_view *ret)
 {
     const struct sr_node *node = arg;
     sr_backups_view(node->backups, ret);
@@ -98,7 +98,7 @@ static void describe_node(struct sr_node *node)
         .watches = &node->watch_metrics,
         .overview = get_overview,
         .keys = get_keys,
-        .offsite = get_offsite,
+        .backup_status = get_backup_view,
         .arg = node,
         .stopping = &node->stopping,
         .is_restart_check_failing = &node->is_restart_check_failing,
@@ -150,9 +150,9 @@ static void describe_services(struct sr_node *node, struct sr_service_context *r
         .zones_min = (int)config->cluster.zones_min,
         .progress = sr_node_progress,
         .feature_level = get_feature_level,
-        .offsite = get_offsite,
+        .backup_status = get_backup_view,
         .version = get_version,
-        .back_up_now = back_up_now,
+        .start_backup = back_up_now,
         .keys = get_keys,
         .change_key = change_key,
         .defragment = &node->defragment,

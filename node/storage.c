@@ -24,8 +24,8 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
 {
     unsigned level = config->cluster.feature_level;
     unsigned needed = sr_store_cluster_level(store);
-    if (sr_store_backups_epoch(store) > 0 && needed < SR_FEATURE_LEVEL_OFFSITE) {
-        needed = SR_FEATURE_LEVEL_OFFSITE;
+    if (sr_store_catalog_epoch(store) > 0 && needed < SR_FEATURE_LEVEL_BACKUP) {
+        needed = SR_FEATURE_LEVEL_BACKUP;
     }
     if (level >= needed) {
         return SR_OK;

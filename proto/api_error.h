@@ -101,16 +101,16 @@ enum sr_grpc_code {
       "strongroom: this node's state differs from that of the other members: it does not serve "   \
       "until it is rebuilt from them")                                                             \
     X(ALARM_INVALID, INVALID_ARGUMENT, "strongroom: unknown alarm")                                \
-    X(OFFSITE_UNKNOWN, UNAVAILABLE, "strongroom: the off-site record is not there yet: try again") \
-    X(OFFSITE_LEVEL, FAILED_PRECONDITION,                                                          \
+    X(BACKUP_NO_CATALOG, UNAVAILABLE, "strongroom: the off-site record is not there yet: try again") \
+    X(BACKUP_LEVEL, FAILED_PRECONDITION,                                                          \
       "strongroom: nothing is shipped while a member runs a version that does not know how, or "   \
       "has not been seen yet: upgrade and start all of them")                                      \
-    X(OFFSITE_CLAIMED, ABORTED, "strongroom: another member ships this, or has begun to")          \
-    X(OFFSITE_LOST, ABORTED, "strongroom: the right to ship this has passed to another member")    \
-    X(OFFSITE_FULL, RESOURCE_EXHAUSTED,                                                            \
+    X(BACKUP_CLAIMED, ABORTED, "strongroom: another member ships this, or has begun to")          \
+    X(BACKUP_CLAIM_LOST, ABORTED, "strongroom: the right to ship this has passed to another member")    \
+    X(BACKUP_CATALOG_FULL, RESOURCE_EXHAUSTED,                                                            \
       "strongroom: the off-site record has no room for more: prune snapshots or forget targets")   \
-    X(OFFSITE_NOT_FOUND, NOT_FOUND, "strongroom: the off-site record has no such snapshot")        \
-    X(OFFSITE_INVALID, INVALID_ARGUMENT, "strongroom: the off-site change is not valid")           \
+    X(BACKUP_NOT_FOUND, NOT_FOUND, "strongroom: the off-site record has no such snapshot")        \
+    X(BACKUP_INVALID, INVALID_ARGUMENT, "strongroom: the off-site change is not valid")           \
     X(OUTCOME_UNKNOWN, UNAVAILABLE,                                                                \
       "strongroom: this node stopped serving before it knew whether the write took effect")        \
     X(STORE_FAILED, UNAVAILABLE,                                                                   \

@@ -256,9 +256,9 @@
 /* Archive secrets from before a removal. Their public halves still tell which archives are our own,
  * for as long as these may be kept: who replaces three members each month has 36 removals a year.
  * Each takes 100 bytes of the manifest of a snapshot. */
-#define SR_BACKUP_FORMER_MAX 256
+#define SR_BACKUP_RETIRED_KEYS_MAX 256
 /* The newest of them are in the manifests of changes, of which there are thousands a day. */
-#define SR_BACKUP_FORMER_OF_CHANGES_MAX 32
+#define SR_INCREMENTAL_RETIRED_KEYS_MAX 32
 #define SR_BACKUP_NAME_BYTES_MAX        64 /* of a target */
 /* The reason why a backup or a restore test failed. Longer ones are cut. */
 #define SR_BACKUP_REASON_BYTES_MAX 256

@@ -87,7 +87,7 @@ static int take_option(struct drill *drill, int option, const char *value)
         drill->no_proof = true;
         return EXIT_DONE;
     default:
-        return source_take(&drill->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
+        return source_parse_option(&drill->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
     }
 }
 

@@ -10,12 +10,12 @@
 #define PROOF_DAYS_MAX 7
 
 /* The backup at @target that was tested last, with the result @proven; or NULL. */
-static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord *record,
+static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord *catalog,
                                                  const char *target, bool proven)
 {
     const Strongroom__OffsiteEntry *last = NULL;
-    for (size_t i = 0; record != NULL && i < record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = record->entry[i];
+    for (size_t i = 0; catalog != NULL && i < catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
         if (strcmp(entry->target, target) == 0 && entry->proven == proven &&
             entry->drilled_ms > (last != NULL ? last->drilled_ms : 0)) {
             last = entry;
@@ -25,11 +25,11 @@ static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord
 }
 
 static void add_target(struct evidence *evidence, json_t *rows,
-                       const Strongroom__OffsiteRecord *record,
+                       const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__V1__OffsiteTarget *target)
 {
-    const Strongroom__OffsiteEntry *proof = last_test(record, target->name, true);
-    const Strongroom__OffsiteEntry *failure = last_test(record, target->name, false);
+    const Strongroom__OffsiteEntry *proof = last_test(catalog, target->name, true);
+    const Strongroom__OffsiteEntry *failure = last_test(catalog, target->name, false);
     if (failure != NULL && (proof == NULL || failure->drilled_ms > proof->drilled_ms)) {
         evidence_say(evidence, EVIDENCE_ATTENTION, "The last restore test at %s failed: %s",
                      target->name, failure->drill_failure);

@@ -153,7 +153,7 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
  * effect. */
 static bool is_not_yet(const struct strongroom_result *answer)
 {
-    return is_error(answer, SR_API_CLUSTER_UNKNOWN) || is_error(answer, SR_API_OFFSITE_UNKNOWN) ||
+    return is_error(answer, SR_API_CLUSTER_UNKNOWN) || is_error(answer, SR_API_BACKUP_NO_CATALOG) ||
            is_error(answer, SR_API_MEMBER_LEAVING) || is_error(answer, SR_API_AUTH_PENDING);
 }
 

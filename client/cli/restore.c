@@ -63,8 +63,8 @@ static struct sr_targets targets_of(struct restore *restore)
 
 static void suggest_salvage(const struct restore *restore)
 {
-    if (!restore->wish.salvage) {
-        restore_complain("if there is nothing better, --salvage restores what is not damaged");
+    if (!restore->plan_options.salvage) {
+        restore_print_error("if there is nothing better, --salvage restores what is not damaged");
     }
 }
 
@@ -78,10 +78,10 @@ static int check_subject_keys(struct restore *restore)
                                      &keys, &restore->err);
     sr_buf_wipe(&keys);
     if (status == SR_KEY) {
-        restore_complain(
+        restore_print_error(
             "--keys-recovery-key FILE names a newer recovery key for the subjects' keys");
     } else if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
-        restore_complain(
+        restore_print_error(
             "--keys-from URL names another place of the subjects' keys, such as another target. If "
             "they are lost, --stale-keys takes older ones, and --drop-keyless restores the other "
             "records");
@@ -92,11 +92,11 @@ static int check_subject_keys(struct restore *restore)
 static int make_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
-    source_wish(&restore->source, &restore->wish);
+    source_set_plan_options(&restore->source, &restore->plan_options);
     fprintf(stderr, "strongroom restore: reading the manifests at %s\n",
             sr_target_title(restore->targets[0]));
     struct sr_plan *plan = NULL;
-    int status = sr_plan_make_with(targets_of(restore), &restore->wish, &plan, err);
+    int status = sr_plan_make_with(targets_of(restore), &restore->plan_options, &plan, err);
     restore->plan = plan;
     restore_print_plan(plan);
     if (status == SR_OK && restore->key != NULL) {
@@ -127,7 +127,7 @@ static void lock_path(const struct restore *restore, char ret_path[PATH_MAX + 8]
 }
 
 /* Make the directory for unfinished work, and lock it against another restore. */
-static int take_work(struct restore *restore)
+static int lock_work_dir(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
     int status = sr_place_check(&restore->place, err);
@@ -150,12 +150,12 @@ static int take_work(struct restore *restore)
         return SR_OK;
     }
     close(restore->lock_fd);
-    restore->lock_fd = -1; /* so that leave_work does not remove the lock of another */
+    restore->lock_fd = -1; /* so that unlock_work_dir does not remove the lock of another */
     return sr_err_set(err, SR_REFUSED, "another restore works in %s", restore->place.work);
 }
 
 /* Keep what was fetched for the next attempt, and remove the directory if it is empty. */
-static void leave_work(const struct restore *restore)
+static void unlock_work_dir(const struct restore *restore)
 {
     char path[PATH_MAX + 8];
     lock_path(restore, path);
@@ -222,31 +222,31 @@ static void print_made(const struct restore *restore, const struct sr_restored *
 
 /* With --salvage, leave out the archive that @failed describes, if it is damaged, and ask for
  * another plan. */
-static void take_failure(struct restore *restore, const struct sr_manifest *failed, int status)
+static void handle_fetch_failure(struct restore *restore, const struct sr_manifest *failed, int status)
 {
     if (failed == NULL || (status != SR_CORRUPT && status != SR_NOT_FOUND)) {
         return;
     }
     suggest_salvage(restore);
-    if (!restore->wish.salvage || restore->wish.without_count == WITHOUT_MAX) {
+    if (!restore->plan_options.salvage || restore->plan_options.without_count == RESTORE_EXCLUDED_MAX) {
         return;
     }
-    restore_complain(restore->err.text);
-    restore->without[restore->wish.without_count++] = (struct sr_plan_without){
+    restore_print_error(restore->err.text);
+    restore->excluded[restore->plan_options.without_count++] = (struct sr_plan_without){
         .kind = (enum sr_archive_kind)failed->said->kind, .sequence = failed->said->sequence};
-    restore->wish.without = restore->without;
-    restore->again = true;
+    restore->plan_options.without = restore->excluded;
+    restore->needs_replan = true;
 }
 
 /* Fetch what the plan needs, and make the data directory. */
-static int follow_plan(struct restore *restore)
+static int execute_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
     struct restore_progress progress;
     struct sr_archive_keyring keys = {.recovery_private = restore->key};
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
                                                                : restore->place.work};
-    struct sr_restore make = {.config = restore->config,
+    struct sr_restore request = {.config = restore->config,
                               .plan = restore->plan,
                               .targets = targets_of(restore),
                               .fetch = &fetch,
@@ -259,13 +259,13 @@ static int follow_plan(struct restore *restore)
                               .arg = &progress};
     struct sr_restored made;
     restore_progress_begin(&progress, "restore", restore->plan);
-    int status = sr_restore_fetch(&make, err);
+    int status = sr_restore_fetch(&request, err);
     if (status == SR_OK) {
         fprintf(stderr, "strongroom restore: fetched %.1f MiB, %.1f MiB were there already\n",
                 (double)fetch.fetched_bytes / 1048576, (double)fetch.kept_bytes / 1048576);
-        status = sr_restore_make(&make, &made, err);
+        status = sr_restore_make(&request, &made, err);
     } else {
-        take_failure(restore, make.failed, status);
+        handle_fetch_failure(restore, request.failed, status);
     }
     restore_progress_end(&progress);
     if (status == SR_OK) {
@@ -286,20 +286,20 @@ static int restore_cluster(struct restore *restore)
     if (status != SR_OK || restore->dry_run) {
         return status;
     }
-    status = take_work(restore);
+    status = lock_work_dir(restore);
     if (status != SR_OK) {
         return status;
     }
-    status = follow_plan(restore);
-    while (restore->again) {
-        restore->again = false;
+    status = execute_plan(restore);
+    while (restore->needs_replan) {
+        restore->needs_replan = false;
         sr_plan_free(restore->plan);
         restore->plan = NULL;
         status = make_plan(restore);
-        status = status == SR_OK ? follow_plan(restore) : status;
+        status = status == SR_OK ? execute_plan(restore) : status;
     }
     if (status != SR_OK && restore->lock_fd >= 0) {
-        leave_work(restore);
+        unlock_work_dir(restore);
     }
     return status;
 }
@@ -307,7 +307,7 @@ static int restore_cluster(struct restore *restore)
 int command_restore(int argc, char **argv)
 {
     static struct restore restore; /* large */
-    restore = (struct restore){.source = {.command = "restore", .at_full_speed = true},
+    restore = (struct restore){.source = {.command = "restore", .ignore_rate_limit = true},
                                .bump = SR_RESTORE_BUMP,
                                .parallel = PARALLEL,
                                .lock_fd = -1};

@@ -10,14 +10,14 @@
 #include "node/datadir/place.h"
 
 /* How many damaged archives --salvage leaves out. If there are more, something else is wrong. */
-#define WITHOUT_MAX 64
+#define RESTORE_EXCLUDED_MAX 64
 /* How many objects are fetched at a time. Most are small, and take time only to wait for. */
 #define PARALLEL     8
 #define PARALLEL_MAX 32
 
 struct restore {
     struct source source;
-    struct sr_plan_wish wish;
+    struct sr_restore_options plan_options;
     const char *config_path;
     const char *key_path;
     const char *to;
@@ -32,15 +32,15 @@ struct restore {
     struct sr_place place; /* of data_dir */
     char *data_dir;        /* the configuration's own, put back before that is freed */
     int lock_fd;
-    struct sr_plan_without without[WITHOUT_MAX]; /* damaged archives that are left out */
-    bool again;                                  /* one more is damaged: make another plan */
+    struct sr_plan_without excluded[RESTORE_EXCLUDED_MAX]; /* damaged archives that are left out */
+    bool needs_replan;                                  /* one more is damaged: make another plan */
     struct sr_err err;
 };
 
 /* ---- restore_options.c ---- */
 
 /* Print @text to standard error, behind the name of the command. */
-void restore_complain(const char *text);
+void restore_print_error(const char *text);
 /* Fill @restore from the command line. EXIT_DONE, or an exit code after it has said what is wrong.
  */
 int restore_parse_options(int argc, char **argv, struct restore *restore);

@@ -54,7 +54,7 @@ static void print_help(void)
          "                           them\n" OUTPUT_HELP "  -h, --help");
 }
 
-void restore_complain(const char *text)
+void restore_print_error(const char *text)
 {
     fprintf(stderr, "strongroom restore: %s\n", text);
 }
@@ -78,32 +78,32 @@ static bool take_number(const char *value, int64_t max, int64_t *ret)
     return true;
 }
 
-static int take_at(struct restore *restore, const char *value)
+static int parse_restore_point(struct restore *restore, const char *value)
 {
     int64_t revision = 0;
-    restore->wish.revision = 0;
-    restore->wish.time_ms = 0;
+    restore->plan_options.revision = 0;
+    restore->plan_options.time_ms = 0;
     if (take_number(value, INT64_MAX, &revision) && revision > 0) {
-        restore->wish.revision = revision;
+        restore->plan_options.revision = revision;
         return EXIT_DONE;
     }
-    return sr_rfc3339_parse(value, &restore->wish.time_ms) && restore->wish.time_ms > 0
+    return sr_rfc3339_parse(value, &restore->plan_options.time_ms) && restore->plan_options.time_ms > 0
                ? EXIT_DONE
                : report_misuse("at", value,
                                "this must be a revision, or a time such as 2026-11-23T04:05:06Z");
 }
 
-static int take_own(struct restore *restore, int option, const char *value)
+static int parse_option(struct restore *restore, int option, const char *value)
 {
     switch (option) {
     case OPTION_AT:
-        return take_at(restore, value);
+        return parse_restore_point(restore, value);
     case OPTION_BUMP:
         return take_number(value, INT64_MAX / 4, &restore->bump)
                    ? EXIT_DONE
                    : report_misuse("bump", value, "this must be a whole number");
     case OPTION_KNOWN:
-        return take_number(value, INT64_MAX, &restore->wish.revision_min)
+        return take_number(value, INT64_MAX, &restore->plan_options.revision_min)
                    ? EXIT_DONE
                    : report_misuse("known", value, "this must be a revision");
     case OPTION_PARALLEL:
@@ -117,7 +117,7 @@ static int take_own(struct restore *restore, int option, const char *value)
         restore->source.subjects.may_be_stale = true;
         return EXIT_DONE;
     case OPTION_SALVAGE:
-        restore->wish.salvage = true;
+        restore->plan_options.salvage = true;
         return EXIT_DONE;
     case 'c':
         restore->config_path = value;
@@ -139,11 +139,11 @@ static int take_own(struct restore *restore, int option, const char *value)
     }
 }
 
-static int check_usage(const struct restore *restore, bool more)
+static int check_usage(const struct restore *restore, bool has_extra_args)
 {
-    if (more || (restore->source.flags.url == NULL && restore->source.target == NULL) ||
+    if (has_extra_args || (restore->source.flags.url == NULL && restore->source.target == NULL) ||
         (!restore->dry_run && (restore->config_path == NULL || restore->key_path == NULL))) {
-        restore_complain(
+        restore_print_error(
             "--from URL, --recovery-key FILE and --config FILE are needed; --help has more");
         return EXIT_USAGE;
     }
@@ -170,8 +170,8 @@ int restore_parse_options(int argc, char **argv, struct restore *restore)
                                             {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        int taken = source_take(&restore->source, option, optarg);
-        if (taken < 0 || (taken == 0 && take_own(restore, option, optarg) != EXIT_DONE)) {
+        int taken = source_parse_option(&restore->source, option, optarg);
+        if (taken < 0 || (taken == 0 && parse_option(restore, option, optarg) != EXIT_DONE)) {
             return EXIT_USAGE;
         }
     }

@@ -26,19 +26,19 @@ static void print_clusters(const struct sr_plan *plan)
                       "revision", (json_int_t)cluster->newest_revision),
             "cluster %016" PRIx64 ": %zu snapshots, changes in %zu pieces, up to revision "
             "%" PRId64 "\n",
-            cluster->id, cluster->snapshots, cluster->changes, cluster->newest_revision);
+            cluster->id, cluster->full_backups, cluster->incrementals, cluster->newest_revision);
     }
 }
 
-static void print_snapshots(const struct sr_plan *plan)
+static void print_full_backups(const struct sr_plan *plan)
 {
     char when[SR_RFC3339_CHARS];
     for (size_t i = 0; i < plan->full_count; i++) {
-        const Strongroom__Manifest *said = plan->full[i]->said;
+        const Strongroom__Manifest *manifest = plan->full[i]->said;
         output_result(NULL, "  %c snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
-                      plan->full[i] == sr_plan_base(plan) ? '*' : ' ', said->sequence,
-                      said->until_revision, sr_rfc3339_text(sr_plan_time(plan->full[i]), when),
-                      (double)said->size / MIB);
+                      plan->full[i] == sr_plan_base(plan) ? '*' : ' ', manifest->sequence,
+                      manifest->until_revision, sr_rfc3339_text(sr_plan_time(plan->full[i]), when),
+                      (double)manifest->size / MIB);
     }
 }
 
@@ -69,7 +69,7 @@ void restore_print_plan(const struct sr_plan *plan)
                       plan->full[plan->full_count - 1]->said->cluster_name);
         output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", plan->fingerprint),
                       "signed by    %s\n", plan->fingerprint);
-        print_snapshots(plan);
+        print_full_backups(plan);
     }
     if (plan->step_count > 0) {
         print_steps(plan);
@@ -92,36 +92,36 @@ void restore_progress_begin(struct restore_progress *progress, const char *comma
     *progress = (struct restore_progress){.plan = plan,
                                           .command = command,
                                           .terminal = isatty(STDERR_FILENO) == 1,
-                                          .said_ns = sr_clock_monotonic_ns()};
+                                          .printed_ns = sr_clock_monotonic_ns()};
 }
 
-static void print_progress(struct restore_progress *progress, const char *doing, size_t number,
+static void print_progress(struct restore_progress *progress, const char *phase, size_t number,
                            uint64_t bytes)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    if (now_ns - progress->said_ns < (progress->terminal ? 1 : 30) * SECOND_NS) {
+    if (now_ns - progress->printed_ns < (progress->terminal ? 1 : 30) * SECOND_NS) {
         return;
     }
-    progress->said_ns = now_ns;
+    progress->printed_ns = now_ns;
     fprintf(stderr, "%sstrongroom %s: %s %zu of %zu, %.1f of %.1f MiB%s",
-            progress->terminal ? "\r" : "", progress->command, doing, number,
+            progress->terminal ? "\r" : "", progress->command, phase, number,
             progress->plan->step_count, (double)bytes / MIB, (double)progress->plan->bytes / MIB,
             progress->terminal ? "   " : "\n");
     fflush(stderr);
 }
 
-void restore_progress_fetch(void *arg, size_t whole, uint64_t bytes)
+void restore_progress_fetch(void *arg, size_t completed, uint64_t bytes)
 {
-    print_progress(arg, "fetched archives:", whole, bytes);
+    print_progress(arg, "fetched archives:", completed, bytes);
 }
 
 void restore_progress_stage(void *arg, size_t number, uint64_t bytes)
 {
     struct restore_progress *progress = arg;
     for (; progress->step < number; progress->step++) {
-        progress->before += progress->plan->steps[progress->step]->said->size;
+        progress->previous_bytes += progress->plan->steps[progress->step]->said->size;
     }
-    print_progress(progress, "restoring archive", number + 1, progress->before + bytes);
+    print_progress(progress, "restoring archive", number + 1, progress->previous_bytes + bytes);
 }
 
 void restore_progress_end(struct restore_progress *progress)

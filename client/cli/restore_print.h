@@ -16,14 +16,14 @@ struct restore_progress {
     const struct sr_plan *plan;
     const char *command;
     bool terminal;
-    uint64_t said_ns; /* when it was last printed */
+    uint64_t printed_ns; /* when it was last printed */
     size_t step;      /* the step of the plan that is being restored */
-    uint64_t before;  /* bytes of the steps before it */
+    uint64_t previous_bytes;  /* bytes of the steps before it */
 };
 void restore_progress_begin(struct restore_progress *progress, const char *command,
                             const struct sr_plan *plan);
 /* For sr_fetch_all.progress and sr_stage.progress; @arg is the progress. */
-void restore_progress_fetch(void *arg, size_t whole, uint64_t bytes);
+void restore_progress_fetch(void *arg, size_t completed, uint64_t bytes);
 void restore_progress_stage(void *arg, size_t number, uint64_t bytes);
 /* End the line on a terminal. */
 void restore_progress_end(struct restore_progress *progress);

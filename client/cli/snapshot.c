@@ -85,54 +85,54 @@ static int parse_options(int argc, char **argv, struct arguments *arguments)
 }
 
 /* Ask for the catalogue. It lives in the remote's arena. */
-static const Offsite *fetch_offsite(struct sr_remote *remote, struct sr_err *err)
+static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err *err)
 {
     Strongroom__V1__OffsiteStatusRequest request = STRONGROOM__V1__OFFSITE_STATUS_REQUEST__INIT;
-    const Offsite *offsite = (const Offsite *)sr_remote_call(
+    const BackupStatus *status = (const BackupStatus *)sr_remote_call(
         remote, "OffsiteStatus", REMOTE_READ, &request.base,
         &strongroom__v1__offsite_status_response__descriptor, NULL, err);
-    if (offsite != NULL && offsite->record == NULL) {
+    if (status != NULL && status->record == NULL) {
         (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue", remote->answered);
         return NULL;
     }
-    return offsite;
+    return status;
 }
 
 /* ---- now ---- */
 
 /* What `now` waits for: at each target one more full backup than before. */
-struct wanted {
+struct expected {
     size_t count;
     char names[SR_BACKUP_TARGETS_MAX][SR_BACKUP_NAME_BYTES_MAX + 1];
     uint64_t completed[SR_BACKUP_TARGETS_MAX];
     int64_t revision; /* the backup must have it: one that had begun before may not */
 };
 
-static uint64_t count_completed(const Strongroom__OffsiteRecord *record, const char *target)
+static uint64_t count_completed(const Strongroom__OffsiteRecord *catalog, const char *target)
 {
-    const Strongroom__OffsiteChain *chain = snapshot_chain(record, target, 'F');
+    const Strongroom__OffsiteChain *chain = backup_find_chain(catalog, target, 'F');
     return chain == NULL ? 0 : chain->completed;
 }
 
-static void note_wanted(const Strongroom__V1__SnapshotNowResponse *asked, struct wanted *wanted)
+static void init_expected(const Strongroom__V1__SnapshotNowResponse *response, struct expected *expected)
 {
-    for (size_t i = 0; i < asked->n_targets && i < SR_BACKUP_TARGETS_MAX; i++) {
-        (void)snprintf(wanted->names[i], sizeof(wanted->names[i]), "%s", asked->targets[i]);
-        wanted->completed[i] = count_completed(asked->record, asked->targets[i]);
-        wanted->count++;
+    for (size_t i = 0; i < response->n_targets && i < SR_BACKUP_TARGETS_MAX; i++) {
+        (void)snprintf(expected->names[i], sizeof(expected->names[i]), "%s", response->targets[i]);
+        expected->completed[i] = count_completed(response->record, response->targets[i]);
+        expected->count++;
     }
-    wanted->revision = asked->header == NULL ? 0 : asked->header->revision;
+    expected->revision = response->header == NULL ? 0 : response->header->revision;
 }
 
 /* Whether all wanted backups are there. If not, @err says why one is not. */
-static bool is_done(const struct wanted *wanted, const Strongroom__OffsiteRecord *record,
+static bool is_done(const struct expected *expected, const Strongroom__OffsiteRecord *catalog,
                     struct sr_err *err)
 {
-    for (size_t i = 0; i < wanted->count; i++) {
-        const char *target = wanted->names[i];
-        const Strongroom__OffsiteChain *chain = snapshot_chain(record, target, 'F');
-        if (count_completed(record, target) <= wanted->completed[i] ||
-            chain->until_revision < wanted->revision) {
+    for (size_t i = 0; i < expected->count; i++) {
+        const char *target = expected->names[i];
+        const Strongroom__OffsiteChain *chain = backup_find_chain(catalog, target, 'F');
+        if (count_completed(catalog, target) <= expected->completed[i] ||
+            chain->until_revision < expected->revision) {
             const char *failure = chain == NULL ? "" : chain->failure;
             (void)sr_err_set(err, SR_AGAIN, "%s: not there yet%s%s", target,
                              *failure == 0 ? "" : ": ", failure);
@@ -143,98 +143,98 @@ static bool is_done(const struct wanted *wanted, const Strongroom__OffsiteRecord
 }
 
 /* Tell @reason, unless it is empty or was @told last. */
-static void warn_once(const char *about, const char *reason, char told[SR_ERR_TEXT_MAX])
+static void warn_once(const char *subject, const char *reason, char told[SR_ERR_TEXT_MAX])
 {
     if (*reason != 0 && strncmp(reason, told, SR_ERR_TEXT_MAX - 1) != 0) {
-        output_warning("%s: the last try failed: %s; still waiting", about, reason);
+        output_warning("%s: the last try failed: %s; still waiting", subject, reason);
         (void)snprintf(told, SR_ERR_TEXT_MAX, "%s", reason);
     }
 }
 
-static int await_backups(struct arguments *arguments, const struct wanted *wanted,
+static int await_backups(struct arguments *arguments, const struct expected *expected,
                          struct sr_err *err)
 {
     uint64_t give_up_ns = sr_clock_monotonic_ns() + arguments->patience_s * UINT64_C(1000000000);
     char told[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {""}; /* the last: of the cluster */
     while (sr_clock_monotonic_ns() < give_up_ns) {
         sr_arena_reset(&arguments->remote.arena);
-        const Offsite *offsite = fetch_offsite(&arguments->remote, err);
-        if (offsite != NULL && is_done(wanted, offsite->record, err)) {
-            for (size_t i = 0; i < wanted->count; i++) {
+        const BackupStatus *status = fetch_status(&arguments->remote, err);
+        if (status != NULL && is_done(expected, status->record, err)) {
+            for (size_t i = 0; i < expected->count; i++) {
                 const Strongroom__OffsiteChain *chain =
-                    snapshot_chain(offsite->record, wanted->names[i], 'F');
-                output_result(json_pack("{ss sI sI}", "target", wanted->names[i], "snapshot",
+                    backup_find_chain(status->record, expected->names[i], 'F');
+                output_result(json_pack("{ss sI sI}", "target", expected->names[i], "snapshot",
                                         (json_int_t)chain->last_sequence, "revision",
                                         (json_int_t)chain->until_revision),
-                              "%s: snapshot %" PRIu64 ", revision %" PRId64 "\n", wanted->names[i],
+                              "%s: snapshot %" PRIu64 ", revision %" PRId64 "\n", expected->names[i],
                               chain->last_sequence, chain->until_revision);
             }
             return EXIT_DONE;
         }
-        warn_once("asking the cluster", offsite == NULL ? err->text : "",
+        warn_once("asking the cluster", status == NULL ? err->text : "",
                   told[SR_BACKUP_TARGETS_MAX]);
-        for (size_t i = 0; offsite != NULL && i < wanted->count; i++) {
+        for (size_t i = 0; status != NULL && i < expected->count; i++) {
             const Strongroom__OffsiteChain *chain =
-                snapshot_chain(offsite->record, wanted->names[i], 'F');
-            warn_once(wanted->names[i], chain == NULL ? "" : chain->failure, told[i]);
+                backup_find_chain(status->record, expected->names[i], 'F');
+            warn_once(expected->names[i], chain == NULL ? "" : chain->failure, told[i]);
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
     return EXIT_FAILED;
 }
 
-static int backup_now(struct arguments *arguments, struct sr_err *err)
+static int create_backup(struct arguments *arguments, struct sr_err *err)
 {
     Strongroom__V1__SnapshotNowRequest request = STRONGROOM__V1__SNAPSHOT_NOW_REQUEST__INIT;
-    const Strongroom__V1__SnapshotNowResponse *asked =
+    const Strongroom__V1__SnapshotNowResponse *response =
         (const Strongroom__V1__SnapshotNowResponse *)sr_remote_call(
             &arguments->remote, "SnapshotNow", REMOTE_WHERE_ABLE, &request.base,
             &strongroom__v1__snapshot_now_response__descriptor, NULL, err);
-    if (asked == NULL) {
+    if (response == NULL) {
         return EXIT_FAILED;
     }
-    struct wanted wanted = {0};
-    note_wanted(asked, &wanted);
-    for (size_t i = 0; arguments->no_wait && i < wanted.count; i++) {
-        output_result(json_pack("{ss ss}", "done", "asked", "target", wanted.names[i]),
-                      "%s: asked for a snapshot\n", wanted.names[i]);
+    struct expected expected = {0};
+    init_expected(response, &expected);
+    for (size_t i = 0; arguments->no_wait && i < expected.count; i++) {
+        output_result(json_pack("{ss ss}", "done", "asked", "target", expected.names[i]),
+                      "%s: asked for a snapshot\n", expected.names[i]);
     }
-    return arguments->no_wait ? EXIT_DONE : await_backups(arguments, &wanted, err);
+    return arguments->no_wait ? EXIT_DONE : await_backups(arguments, &expected, err);
 }
 
 /* ---- list, status ---- */
 
 static int list_backups(struct arguments *arguments, struct sr_err *err)
 {
-    const Offsite *offsite = fetch_offsite(&arguments->remote, err);
-    if (offsite == NULL) {
+    const BackupStatus *status = fetch_status(&arguments->remote, err);
+    if (status == NULL) {
         return EXIT_FAILED;
     }
     if (output_is_json()) {
-        snapshot_print_list_json(offsite, arguments->target);
+        backup_print_list_json(status, arguments->target);
     } else {
-        snapshot_print_list(offsite, arguments->target);
+        backup_print_list(status, arguments->target);
     }
     return EXIT_DONE;
 }
 
 static int show_status(struct arguments *arguments, struct sr_err *err)
 {
-    const Offsite *offsite = fetch_offsite(&arguments->remote, err);
-    if (offsite == NULL) {
+    const BackupStatus *status = fetch_status(&arguments->remote, err);
+    if (status == NULL) {
         return EXIT_FAILED;
     }
     if (output_is_json()) {
-        snapshot_print_status_json(offsite);
+        backup_print_status_json(status);
     } else {
-        snapshot_print_status(offsite);
+        backup_print_status(status);
     }
     return EXIT_DONE;
 }
 
 /* ---- forget ---- */
 
-static int forget_target(struct arguments *arguments, struct sr_err *err)
+static int remove_target(struct arguments *arguments, struct sr_err *err)
 {
     Strongroom__V1__SnapshotForgetRequest request = STRONGROOM__V1__SNAPSHOT_FORGET_REQUEST__INIT;
     request.target = (char *)(uintptr_t)arguments->target;
@@ -252,21 +252,21 @@ static int forget_target(struct arguments *arguments, struct sr_err *err)
 static const struct {
     const char *name;
     int (*run)(struct arguments *arguments, struct sr_err *err);
-    int least; /* how many words may follow the name */
-    int most;
-} parts[] = {{"now", backup_now, 0, 0},
+    int min_args; /* how many words may follow the name */
+    int max_args;
+} subcommands[] = {{"now", create_backup, 0, 0},
              {"list", list_backups, 0, 1},
              {"status", show_status, 0, 0},
-             {"forget", forget_target, 1, 1}};
+             {"forget", remove_target, 1, 1}};
 
-static int run_part(struct arguments *arguments, size_t part)
+static int run_subcommand(struct arguments *arguments, size_t index)
 {
     char command[64];
     struct sr_err err = {0};
-    (void)snprintf(command, sizeof(command), "strongroom snapshot %s", parts[part].name);
+    (void)snprintf(command, sizeof(command), "strongroom snapshot %s", subcommands[index].name);
     int code = sr_remote_open(&arguments->remote, command);
     if (code == EXIT_DONE) {
-        code = parts[part].run(arguments, &err);
+        code = subcommands[index].run(arguments, &err);
         if (code != EXIT_DONE) {
             code = sr_remote_fail(&arguments->remote, &err);
         }
@@ -275,19 +275,19 @@ static int run_part(struct arguments *arguments, size_t part)
     return code;
 }
 
-int command_snapshot(int argc, char **argv)
+int command_backup(int argc, char **argv)
 {
     struct arguments arguments = {0};
     int code = parse_options(argc, argv, &arguments);
     if (code != EXIT_DONE) {
         return code;
     }
-    for (size_t i = 0; optind < argc && i < sizeof(parts) / sizeof(parts[0]); i++) {
-        if (strcmp(argv[optind], parts[i].name) == 0) {
-            int words = argc - optind - 1;
-            arguments.target = words > 0 ? argv[optind + 1] : NULL;
-            if (words >= parts[i].least && words <= parts[i].most) {
-                return run_part(&arguments, i);
+    for (size_t i = 0; optind < argc && i < sizeof(subcommands) / sizeof(subcommands[0]); i++) {
+        if (strcmp(argv[optind], subcommands[i].name) == 0) {
+            int arg_count = argc - optind - 1;
+            arguments.target = arg_count > 0 ? argv[optind + 1] : NULL;
+            if (arg_count >= subcommands[i].min_args && arg_count <= subcommands[i].max_args) {
+                return run_subcommand(&arguments, i);
             }
         }
     }

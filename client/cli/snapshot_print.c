@@ -27,25 +27,25 @@ static const char *time_text(char out[TIME_CHARS], uint64_t time_ms)
     return out;
 }
 
-const Strongroom__OffsiteChain *snapshot_chain(const Strongroom__OffsiteRecord *record,
+const Strongroom__OffsiteChain *backup_find_chain(const Strongroom__OffsiteRecord *catalog,
                                                const char *target, char kind)
 {
-    for (size_t i = 0; record != NULL && i < record->n_chain; i++) {
-        if (strcmp(record->chain[i]->target, target) == 0 &&
-            record->chain[i]->kind == (uint32_t)kind) {
-            return record->chain[i];
+    for (size_t i = 0; catalog != NULL && i < catalog->n_chain; i++) {
+        if (strcmp(catalog->chain[i]->target, target) == 0 &&
+            catalog->chain[i]->kind == (uint32_t)kind) {
+            return catalog->chain[i];
         }
     }
     return NULL;
 }
 
-static const Strongroom__OffsiteClaim *claim_of(const Strongroom__OffsiteRecord *record,
+static const Strongroom__OffsiteClaim *find_claim(const Strongroom__OffsiteRecord *catalog,
                                                 const char *target, char kind)
 {
-    for (size_t i = 0; i < record->n_claim; i++) {
-        if (strcmp(record->claim[i]->target, target) == 0 &&
-            record->claim[i]->kind == (uint32_t)kind) {
-            return record->claim[i];
+    for (size_t i = 0; i < catalog->n_claim; i++) {
+        if (strcmp(catalog->claim[i]->target, target) == 0 &&
+            catalog->claim[i]->kind == (uint32_t)kind) {
+            return catalog->claim[i];
         }
     }
     return NULL;
@@ -61,14 +61,14 @@ static const char *proof_text(const Strongroom__OffsiteEntry *entry)
                                    : "not yet";
 }
 
-void snapshot_print_list(const Offsite *offsite, const char *target)
+void backup_print_list(const BackupStatus *status, const char *target)
 {
     static const char *const titles[] = {"TARGET", "SEQUENCE", "REVISION",    "TAKEN",
                                          "SIZE",   "RESTORED", "LOCKED UNTIL"};
     struct output_table table;
     output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
-    for (size_t i = 0; i < offsite->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = offsite->record->entry[i];
+    for (size_t i = 0; i < status->record->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = status->record->entry[i];
         if (target != NULL && strcmp(entry->target, target) != 0) {
             continue;
         }
@@ -119,14 +119,14 @@ static void put_entry(struct sr_json *json, const Strongroom__OffsiteEntry *entr
     sr_json_end(json, '}');
 }
 
-void snapshot_print_list_json(const Offsite *offsite, const char *target)
+void backup_print_list_json(const BackupStatus *status, const char *target)
 {
     struct sr_buf out = {0};
     struct sr_json json = {.out = &out};
     sr_json_begin(&json, NULL, '[');
-    for (size_t i = 0; i < offsite->record->n_entry; i++) {
-        if (target == NULL || strcmp(offsite->record->entry[i]->target, target) == 0) {
-            put_entry(&json, offsite->record->entry[i]);
+    for (size_t i = 0; i < status->record->n_entry; i++) {
+        if (target == NULL || strcmp(status->record->entry[i]->target, target) == 0) {
+            put_entry(&json, status->record->entry[i]);
         }
     }
     sr_json_end(&json, ']');
@@ -135,10 +135,10 @@ void snapshot_print_list_json(const Offsite *offsite, const char *target)
 
 /* ---- Status ---- */
 
-static void print_chain(const Offsite *offsite, const char *target, char kind)
+static void print_chain(const BackupStatus *status, const char *target, char kind)
 {
-    const Strongroom__OffsiteChain *chain = snapshot_chain(offsite->record, target, kind);
-    const Strongroom__OffsiteClaim *claim = claim_of(offsite->record, target, kind);
+    const Strongroom__OffsiteChain *chain = backup_find_chain(status->record, target, kind);
+    const Strongroom__OffsiteClaim *claim = find_claim(status->record, target, kind);
     char text[TIME_CHARS];
     printf("  %s: ", kind == 'F' ? "snapshots" : "changes");
     if (chain == NULL || chain->completed == 0) {
@@ -159,12 +159,12 @@ static void print_chain(const Offsite *offsite, const char *target, char kind)
 }
 
 /* The full backup of @target that was tested last. NULL: none was. */
-static const Strongroom__OffsiteEntry *last_drilled(const Strongroom__OffsiteRecord *record,
+static const Strongroom__OffsiteEntry *last_drilled(const Strongroom__OffsiteRecord *catalog,
                                                     const char *target)
 {
     const Strongroom__OffsiteEntry *found = NULL;
-    for (size_t i = 0; i < record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = record->entry[i];
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
         if (strcmp(entry->target, target) == 0 && entry->drilled_ms > 0 &&
             (found == NULL || entry->drilled_ms >= found->drilled_ms)) {
             found = entry;
@@ -173,9 +173,9 @@ static const Strongroom__OffsiteEntry *last_drilled(const Strongroom__OffsiteRec
     return found;
 }
 
-static void print_drill(const Offsite *offsite, const char *target)
+static void print_drill(const BackupStatus *status, const char *target)
 {
-    const Strongroom__OffsiteEntry *last = last_drilled(offsite->record, target);
+    const Strongroom__OffsiteEntry *last = last_drilled(status->record, target);
     char text[TIME_CHARS];
     if (last == NULL) {
         puts("  drill: none yet");
@@ -188,13 +188,13 @@ static void print_drill(const Offsite *offsite, const char *target)
     }
 }
 
-static void print_target(const Offsite *offsite, const Strongroom__V1__OffsiteTarget *target)
+static void print_target(const BackupStatus *status, const Strongroom__V1__OffsiteTarget *target)
 {
     size_t count = 0;
     size_t proven = 0;
     size_t missing = 0;
-    for (size_t i = 0; i < offsite->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = offsite->record->entry[i];
+    for (size_t i = 0; i < status->record->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = status->record->entry[i];
         if (strcmp(entry->target, target->name) == 0) {
             count++;
             proven += entry->proven ? 1 : 0;
@@ -207,8 +207,8 @@ static void print_target(const Offsite *offsite, const Strongroom__V1__OffsiteTa
     if (missing > 0) {
         printf("  MISSING: %zu of them are not at the target any more\n", missing);
     }
-    print_chain(offsite, target->name, 'F');
-    print_chain(offsite, target->name, 'C');
+    print_chain(status, target->name, 'F');
+    print_chain(status, target->name, 'C');
     if (target->lag_ms < 0) {
         puts("  behind: nothing is there yet");
     } else {
@@ -228,52 +228,52 @@ static void print_target(const Offsite *offsite, const Strongroom__V1__OffsiteTa
                "and are left untouched\n",
                target->place);
     }
-    print_drill(offsite, target->name);
+    print_drill(status, target->name);
 }
 
 /* Of the @index-th key before the one of now, from the newest; "": there are no more. */
-static void former_fingerprint(const Strongroom__OffsiteRecord *record, size_t index,
+static void previous_fingerprint(const Strongroom__OffsiteRecord *catalog, size_t index,
                                char out[SR_FINGERPRINT_CHARS + 1])
 {
     *out = 0;
-    if (index < record->n_former &&
-        record->former[record->n_former - 1 - index]->public_key.len == SR_SIGNING_BYTES) {
-        sr_fingerprint(record->former[record->n_former - 1 - index]->public_key.data, out);
+    if (index < catalog->n_former &&
+        catalog->former[catalog->n_former - 1 - index]->public_key.len == SR_SIGNING_BYTES) {
+        sr_fingerprint(catalog->former[catalog->n_former - 1 - index]->public_key.data, out);
     }
 }
 
-static void print_signer(const Offsite *offsite)
+static void print_signer(const BackupStatus *status)
 {
-    char former[SR_FINGERPRINT_CHARS + 1];
-    printf("signed by: %s\n", offsite->fingerprint);
-    former_fingerprint(offsite->record, 0, former);
-    if (*former != 0) {
-        printf("  before the last key rotation: %s\n", former);
+    char previous[SR_FINGERPRINT_CHARS + 1];
+    printf("signed by: %s\n", status->fingerprint);
+    previous_fingerprint(status->record, 0, previous);
+    if (*previous != 0) {
+        printf("  before the last key rotation: %s\n", previous);
     }
 }
 
-void snapshot_print_status(const Offsite *offsite)
+void backup_print_status(const BackupStatus *status)
 {
-    if (offsite->n_targets == 0) {
+    if (status->n_targets == 0) {
         puts("this node ships nothing: its configuration has no offsite section");
         return;
     }
-    if (offsite->record->epoch == 0) {
+    if (status->record->epoch == 0) {
         puts("the cluster has no off-site record yet");
         return;
     }
     char text[TIME_CHARS];
-    print_signer(offsite);
-    printf("next snapshot: %s\n", time_text(text, offsite->next_ms));
-    for (size_t i = 0; i < offsite->n_targets; i++) {
-        print_target(offsite, offsite->targets[i]);
+    print_signer(status);
+    printf("next snapshot: %s\n", time_text(text, status->next_ms));
+    for (size_t i = 0; i < status->n_targets; i++) {
+        print_target(status, status->targets[i]);
     }
 }
 
-static void put_chain(struct sr_json *json, const Offsite *offsite, const char *target, char kind)
+static void put_chain(struct sr_json *json, const BackupStatus *status, const char *target, char kind)
 {
-    const Strongroom__OffsiteChain *chain = snapshot_chain(offsite->record, target, kind);
-    const Strongroom__OffsiteClaim *claim = claim_of(offsite->record, target, kind);
+    const Strongroom__OffsiteChain *chain = backup_find_chain(status->record, target, kind);
+    const Strongroom__OffsiteClaim *claim = find_claim(status->record, target, kind);
     sr_json_begin(json, kind == 'F' ? "snapshots" : "changes", '{');
     if (chain != NULL) {
         sr_json_number(json, "last_sequence", chain->last_sequence);
@@ -304,24 +304,24 @@ static void put_drill(struct sr_json *json, const Strongroom__OffsiteEntry *last
     sr_json_end(json, '}');
 }
 
-void snapshot_print_status_json(const Offsite *offsite)
+void backup_print_status_json(const BackupStatus *status)
 {
     struct sr_buf out = {0};
     struct sr_json json = {.out = &out};
     sr_json_begin(&json, NULL, '{');
-    sr_json_number(&json, "epoch", offsite->record->epoch);
-    sr_json_text(&json, "fingerprint", offsite->fingerprint);
+    sr_json_number(&json, "epoch", status->record->epoch);
+    sr_json_text(&json, "fingerprint", status->fingerprint);
     sr_json_begin(&json, "former_fingerprints", '[');
-    for (size_t i = 0; i < offsite->record->n_former; i++) {
-        char former[SR_FINGERPRINT_CHARS + 1];
-        former_fingerprint(offsite->record, i, former);
-        sr_json_text(&json, NULL, former);
+    for (size_t i = 0; i < status->record->n_former; i++) {
+        char previous[SR_FINGERPRINT_CHARS + 1];
+        previous_fingerprint(status->record, i, previous);
+        sr_json_text(&json, NULL, previous);
     }
     sr_json_end(&json, ']');
-    sr_json_number(&json, "next_ms", offsite->next_ms);
+    sr_json_number(&json, "next_ms", status->next_ms);
     sr_json_begin(&json, "targets", '[');
-    for (size_t i = 0; i < offsite->n_targets; i++) {
-        const Strongroom__V1__OffsiteTarget *target = offsite->targets[i];
+    for (size_t i = 0; i < status->n_targets; i++) {
+        const Strongroom__V1__OffsiteTarget *target = status->targets[i];
         sr_json_begin(&json, NULL, '{');
         sr_json_text(&json, "name", target->name);
         sr_json_text(&json, "url", target->url);
@@ -332,9 +332,9 @@ void snapshot_print_status_json(const Offsite *offsite)
         sr_json_number(&json, "restorable_until_ms", target->restorable_until_ms);
         output_json_id(&json, "place", target->place);
         sr_json_bool(&json, "displaced", target->displaced);
-        put_drill(&json, last_drilled(offsite->record, target->name));
-        put_chain(&json, offsite, target->name, 'F');
-        put_chain(&json, offsite, target->name, 'C');
+        put_drill(&json, last_drilled(status->record, target->name));
+        put_chain(&json, status, target->name, 'F');
+        put_chain(&json, status, target->name, 'C');
         sr_json_end(&json, '}');
     }
     sr_json_end(&json, ']');

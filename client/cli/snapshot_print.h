@@ -7,17 +7,17 @@
 
 #include "proto/strongroom.pb-c.h"
 
-typedef Strongroom__V1__OffsiteStatusResponse Offsite;
+typedef Strongroom__V1__OffsiteStatusResponse BackupStatus;
 
 /* The full backups of @target (NULL: of all targets), the oldest first. */
-void snapshot_print_list(const Offsite *offsite, const char *target);
-void snapshot_print_list_json(const Offsite *offsite, const char *target);
+void backup_print_list(const BackupStatus *status, const char *target);
+void backup_print_list_json(const BackupStatus *status, const char *target);
 /* How far the backups at each target are, and what keeps them back. */
-void snapshot_print_status(const Offsite *offsite);
-void snapshot_print_status_json(const Offsite *offsite);
+void backup_print_status(const BackupStatus *status);
+void backup_print_status_json(const BackupStatus *status);
 
 /* The chain of @target; @kind is 'F' for full backups or 'C' for changes. NULL: there is none. */
-const Strongroom__OffsiteChain *snapshot_chain(const Strongroom__OffsiteRecord *record,
+const Strongroom__OffsiteChain *backup_find_chain(const Strongroom__OffsiteRecord *catalog,
                                                const char *target, char kind);
 
 #endif

@@ -45,7 +45,7 @@ static int refuse_option(const struct source *source, const char *option, const 
 }
 
 /* Leading zeros may be missing: `snapshot status --json` prints ids without them. */
-static int take_cluster(struct source *source, const char *value)
+static int parse_cluster_id(struct source *source, const char *value)
 {
     char *end = NULL;
     errno = 0;
@@ -58,7 +58,7 @@ static int take_cluster(struct source *source, const char *value)
     return 1;
 }
 
-int source_take(struct source *source, int option, const char *value)
+int source_parse_option(struct source *source, int option, const char *value)
 {
     switch (option) {
     case SOURCE_FROM:
@@ -89,7 +89,7 @@ int source_take(struct source *source, int option, const char *value)
         source->flags.virtual_host = true;
         return 1;
     case SOURCE_CLUSTER:
-        return take_cluster(source, value);
+        return parse_cluster_id(source, value);
     case SOURCE_KEYS_FROM:
         source->keys_from = value;
         return 1;
@@ -129,9 +129,9 @@ static bool same_url(const char *a, const char *b)
 static const struct sr_config_target *find_target(const struct source *source,
                                                   const struct sr_config *config)
 {
-    const struct sr_config_offsite *offsite = config != NULL ? config->offsite : NULL;
-    for (unsigned i = 0; offsite != NULL && i < offsite->targets_count; i++) {
-        const struct sr_config_target *target = &offsite->targets[i];
+    const struct sr_config_backup *backup = config != NULL ? config->offsite : NULL;
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        const struct sr_config_target *target = &backup->targets[i];
         if (source->target != NULL ? strcmp(target->name, source->target) == 0
                                    : same_url(target->url, source->flags.url)) {
             return target;
@@ -141,7 +141,7 @@ static const struct sr_config_target *find_target(const struct source *source,
 }
 
 /* Let the options in @flags replace settings in @config. */
-static void overlay(const struct sr_target_config *flags, struct sr_target_config *config)
+static void apply_overrides(const struct sr_target_config *flags, struct sr_target_config *config)
 {
     config->url = flags->url != NULL ? flags->url : config->url;
     config->endpoint = flags->endpoint != NULL ? flags->endpoint : config->endpoint;
@@ -158,7 +158,7 @@ static void overlay(const struct sr_target_config *flags, struct sr_target_confi
 }
 
 /* Get the settings of the target, from options and configuration. */
-static int describe_target(const struct source *source, const struct sr_config *config,
+static int resolve_target(const struct source *source, const struct sr_config *config,
                            struct sr_target_config *ret, struct sr_err *err)
 {
     if ((source->target == NULL) == (source->flags.url == NULL)) {
@@ -172,11 +172,11 @@ static int describe_target(const struct source *source, const struct sr_config *
     if (found != NULL) {
         *ret = sr_config_target_of(config->offsite, found);
         /* This setting limits where archives are written, not where they are read. */
-        ret->regions_allowed = NULL;
-        ret->regions_allowed_count = 0;
-        ret->bytes_per_second = source->at_full_speed ? 0 : ret->bytes_per_second;
+        ret->allowed_regions = NULL;
+        ret->allowed_regions_count = 0;
+        ret->bytes_per_second = source->ignore_rate_limit ? 0 : ret->bytes_per_second;
     }
-    overlay(&source->flags, ret);
+    apply_overrides(&source->flags, ret);
     return SR_OK;
 }
 
@@ -187,8 +187,8 @@ static int open_subjects(struct source *source, const struct sr_config_target *f
         source->keys_from == NULL && found != NULL ? found->subject_keys_url : source->keys_from;
     int status = SR_OK;
     if (url != NULL) {
-        struct sr_target_config apart = sr_target_config_beside(*target, url);
-        status = sr_target_open(&apart, &source->subjects.target, err);
+        struct sr_target_config keys_config = sr_target_config_for_url(*target, url);
+        status = sr_target_open(&keys_config, &source->subjects.target, err);
     }
     if (status == SR_OK && source->keys_recovery_key != NULL) {
         status = sr_recovery_private_read(source->keys_recovery_key, &source->key, err);
@@ -207,7 +207,7 @@ int source_open_all(struct source *source, const struct sr_config *config, struc
                     size_t count, struct sr_err *err)
 {
     struct sr_target_config target = {0};
-    int status = describe_target(source, config, &target, err);
+    int status = resolve_target(source, config, &target, err);
     struct sigaction ignore = {.sa_handler = SIG_IGN};
     sigaction(SIGPIPE, &ignore, NULL);
     if (status == SR_OK) {
@@ -231,8 +231,8 @@ int source_open(struct source *source, const struct sr_config *config, struct sr
     return source_open_all(source, config, ret, 1, err);
 }
 
-void source_wish(const struct source *source, struct sr_plan_wish *wish)
+void source_set_plan_options(const struct source *source, struct sr_restore_options *options)
 {
-    wish->cluster_id = source->cluster_id;
-    wish->signed_by = source->signed_by;
+    options->cluster_id = source->cluster_id;
+    options->signed_by = source->signed_by;
 }

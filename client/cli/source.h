@@ -57,7 +57,7 @@ struct source {
     const char *command; /* for messages */
     struct sr_target_config flags;
     const char *target; /* its name in the configuration */
-    bool at_full_speed; /* ignore bytes_per_second of the configuration */
+    bool ignore_rate_limit; /* ignore bytes_per_second of the configuration */
     uint64_t cluster_id;
     const char *signed_by;
     const char *keys_from;
@@ -68,7 +68,7 @@ struct source {
 
 /* Take @option if it is one of SOURCE_OPTIONS. 1: taken. 0: it is not one of them. -1: its value is
  * wrong, which is told on standard error. */
-int source_take(struct source *source, int option, const char *value);
+int source_parse_option(struct source *source, int option, const char *value);
 /* Open the target. @config may be NULL. If it has a target with the same URL, its settings are
  * used, except for those that options give. The process ignores SIGPIPE from now on. SR_INVALID: no
  * target is named, or two are. Other errors are those of sr_target_open. */
@@ -80,7 +80,7 @@ int source_open_all(struct source *source, const struct sr_config *config, struc
                     size_t count, struct sr_err *err);
 /* Release what those two have opened for the subjects' keys. */
 void source_close(struct source *source);
-/* Put the cluster and the signing key that options name into @wish. */
-void source_wish(const struct source *source, struct sr_plan_wish *wish);
+/* Put the cluster and the signing key that options name into @options. */
+void source_set_plan_options(const struct source *source, struct sr_restore_options *options);
 
 #endif

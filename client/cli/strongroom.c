@@ -73,7 +73,7 @@ const struct command commands[] = {
     {"recover", command_recover,
      "make a new cluster from the disks of one that has lost its majority"},
     {"restore", command_restore, "make a new cluster from snapshots that were shipped off-site"},
-    {"snapshot", command_snapshot,
+    {"snapshot", command_backup,
      "list the snapshots that were shipped off-site, or ship one now"},
     {"drill", command_drill,
      "test with a recovery key whether the newest snapshot can be restored"},

@@ -26,7 +26,7 @@ struct arguments {
     struct source source;
     const char *key_path;
     const char *config_path;
-    int64_t known;
+    int64_t min_revision;
     int64_t parallel;
     struct sr_config *config;
     struct sr_recovery_private *key;
@@ -85,13 +85,13 @@ static int take_option(struct arguments *arguments, int option, const char *valu
         arguments->config_path = value;
         return EXIT_DONE;
     case OPTION_KNOWN:
-        return take_number("known", value, INT64_MAX - 1, &arguments->known) ? EXIT_DONE
+        return take_number("known", value, INT64_MAX - 1, &arguments->min_revision) ? EXIT_DONE
                                                                              : EXIT_USAGE;
     case OPTION_PARALLEL:
         return take_number("parallel", value, PARALLEL_MAX, &arguments->parallel) ? EXIT_DONE
                                                                                   : EXIT_USAGE;
     default:
-        return source_take(&arguments->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
+        return source_parse_option(&arguments->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
     }
 }
 
@@ -126,24 +126,24 @@ static void clear_line(const struct arguments *arguments)
     fputs(arguments->terminal ? "\r\033[K" : "", stderr);
 }
 
-static void on_each(void *arg, const struct sr_manifest *manifest, const char *fault)
+static void on_archive(void *arg, const struct sr_manifest *manifest, const char *fault)
 {
     struct arguments *arguments = arg;
-    const Strongroom__Manifest *said = manifest->said;
+    const Strongroom__Manifest *body = manifest->said;
     char when[SR_RFC3339_CHARS];
     clear_line(arguments);
     if (fault != NULL) {
         output_result(
-            json_pack("{ss ss ss}", "type", "fault", "object", said->object, "fault", fault),
-            "BAD  %s: %s\n", said->object, fault);
-    } else if (said->kind == SR_ARCHIVE_FULL) {
+            json_pack("{ss ss ss}", "type", "fault", "object", body->object, "fault", fault),
+            "BAD  %s: %s\n", body->object, fault);
+    } else if (body->kind == SR_ARCHIVE_FULL) {
         output_result(NULL, "good snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
-                      said->sequence, said->until_revision,
-                      sr_rfc3339_text(sr_plan_time(manifest), when), (double)said->size / MIB);
+                      body->sequence, body->until_revision,
+                      sr_rfc3339_text(sr_plan_time(manifest), when), (double)body->size / MIB);
     }
     fflush(stdout);
     arguments->archives++;
-    arguments->bytes += said->size;
+    arguments->bytes += body->size;
     if (arguments->terminal) {
         fprintf(stderr, "%zu archives, %.1f MiB", arguments->archives,
                 (double)arguments->bytes / MIB);
@@ -159,12 +159,12 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
             "signed by    %s\n", verified->plan->fingerprint);
     }
     output_result(json_pack("{ss sI sI sI sI sI sI}", "type", "verified", "snapshots",
-                            (json_int_t)verified->snapshots, "changes",
-                            (json_int_t)verified->changes, "bytes", (json_int_t)verified->bytes,
+                            (json_int_t)verified->full_backups, "changes",
+                            (json_int_t)verified->incrementals, "bytes", (json_int_t)verified->bytes,
                             "versions", (json_int_t)verified->versions, "not_opened",
                             (json_int_t)verified->closed, "faults", (json_int_t)verified->faults),
                   "good         %" PRIu64 " snapshots, changes in %" PRIu64 " pieces: %.1f MiB",
-                  verified->snapshots, verified->changes, (double)verified->bytes / MIB);
+                  verified->full_backups, verified->incrementals, (double)verified->bytes / MIB);
     if (arguments->key != NULL) {
         output_result(NULL, ", %" PRIu64 " versions", verified->versions);
     }
@@ -201,13 +201,13 @@ static int open_inputs(struct arguments *arguments, struct sr_err *err)
 static int verify_backups(struct arguments *arguments, struct sr_err *err)
 {
     struct sr_verify options = {.targets = {arguments->targets, (size_t)arguments->parallel},
-                                .wish = {.revision_min = arguments->known},
+                                .options = {.revision_min = arguments->min_revision},
                                 .key = arguments->key,
                                 .subjects = arguments->source.subjects,
-                                .each = on_each,
+                                .each = on_archive,
                                 .arg = arguments};
     struct sr_verified verified;
-    source_wish(&arguments->source, &options.wish);
+    source_set_plan_options(&arguments->source, &options.options);
     int status = sr_verify_all(&options, &verified, err);
     clear_line(arguments);
     print_result(arguments, &verified);

@@ -101,7 +101,7 @@ static unsigned verdict_of(const struct call *call, enum sr_api_error error)
     case SR_API_NO_LEADER:
     case SR_API_TOO_MANY_REQUESTS:
     case SR_API_CLUSTER_UNKNOWN:
-    case SR_API_OFFSITE_UNKNOWN:
+    case SR_API_BACKUP_NO_CATALOG:
     case SR_API_MEMBER_LEAVING:
     case SR_API_LEASES_LEVEL:
     case SR_API_SUBJECT_KEY_CHANGED:

@@ -49,7 +49,7 @@ struct sr_admin_options {
     void (*overview)(void *arg, struct sr_cluster_overview *ret); /* any thread */
     struct sr_key_list *(*keys)(void *arg); /* as sr_rotation_list; may be NULL */
     /* What this node knows of backups. Any thread. NULL: it makes none. */
-    void (*offsite)(void *arg, struct sr_backup_scheduler_view *ret);
+    void (*backup_status)(void *arg, struct sr_backup_scheduler_view *ret);
     void *arg;
     uint64_t cluster_id;
     uint64_t member_id;

@@ -11,10 +11,10 @@
 static const struct sr_backup_job_metrics *job_of(const struct sr_backup_target *target,
                                                   enum sr_archive_kind kind)
 {
-    return kind == SR_ARCHIVE_FULL ? target->full : target->changes;
+    return kind == SR_ARCHIVE_FULL ? target->full : target->incremental;
 }
 
-static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_CHANGES};
+static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
 #define KIND_COUNT (sizeof(kinds) / sizeof(kinds[0]))
 
 static void add_labels(struct sr_buf *labels, const struct sr_backup_target *target,
@@ -25,20 +25,20 @@ static void add_labels(struct sr_buf *labels, const struct sr_backup_target *tar
 }
 
 /* The value of a metric for one target and kind. False: it has none. */
-typedef bool (*job_value)(const struct sr_backup_page *offsite,
+typedef bool (*job_value)(const struct sr_backup_page *backup,
                           const struct sr_backup_target *target, enum sr_archive_kind kind,
                           double *ret);
 
-static void put_jobs(const struct sr_backup_page *offsite, const char *name, const char *help,
+static void put_jobs(const struct sr_backup_page *backup, const char *name, const char *help,
                      enum sr_family_kind family, job_value value_of, struct sr_buf *page)
 {
     sr_exposition_header(page, name, help, family);
-    for (unsigned i = 0; i < offsite->view.count; i++) {
+    for (unsigned i = 0; i < backup->view.count; i++) {
         for (size_t k = 0; k < KIND_COUNT; k++) {
             struct sr_buf labels = {0};
             double value = 0;
-            if (value_of(offsite, &offsite->view.targets[i], kinds[k], &value)) {
-                add_labels(&labels, &offsite->view.targets[i], kinds[k]);
+            if (value_of(backup, &backup->view.targets[i], kinds[k], &value)) {
+                add_labels(&labels, &backup->view.targets[i], kinds[k]);
                 sr_exposition_real(page, name, (const char *)labels.data, value);
             }
             sr_buf_close(&labels);
@@ -46,168 +46,168 @@ static void put_jobs(const struct sr_backup_page *offsite, const char *name, con
     }
 }
 
-static const Strongroom__OffsiteChain *chain_of(const struct sr_backup_page *offsite,
+static const Strongroom__OffsiteChain *chain_of(const struct sr_backup_page *backup,
                                                 const struct sr_backup_target *target,
                                                 enum sr_archive_kind kind)
 {
-    return sr_backup_chain(offsite->record, target->name, kind);
+    return sr_backup_chain(backup->catalog, target->name, kind);
 }
 
-static bool last_success(const struct sr_backup_page *offsite,
+static bool last_success(const struct sr_backup_page *backup,
                          const struct sr_backup_target *target, enum sr_archive_kind kind,
                          double *ret)
 {
-    const Strongroom__OffsiteChain *chain = chain_of(offsite, target, kind);
+    const Strongroom__OffsiteChain *chain = chain_of(backup, target, kind);
     *ret = chain == NULL ? 0 : (double)chain->ended_ms / 1000;
     return true;
 }
 
-static bool age(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool age(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                 enum sr_archive_kind kind, double *ret)
 {
-    const Strongroom__OffsiteChain *chain = chain_of(offsite, target, kind);
+    const Strongroom__OffsiteChain *chain = chain_of(backup, target, kind);
     bool known = chain != NULL && chain->ended_ms > 0;
-    *ret = known && offsite->now_ms > chain->ended_ms
-               ? (double)(offsite->now_ms - chain->ended_ms) / 1000
+    *ret = known && backup->now_ms > chain->ended_ms
+               ? (double)(backup->now_ms - chain->ended_ms) / 1000
                : 0;
     return known;
 }
 
-static bool bytes(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool bytes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                   enum sr_archive_kind kind, double *ret)
 {
     const Strongroom__OffsiteEntry *newest =
-        kind == SR_ARCHIVE_FULL ? sr_backup_newest(offsite->record, target->name, false) : NULL;
+        kind == SR_ARCHIVE_FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
     *ret = newest != NULL ? (double)newest->size
                           : (double)sr_gauge_read(&job_of(target, kind)->last_bytes);
     return true;
 }
 
-static bool duration(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool duration(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                      enum sr_archive_kind kind, double *ret)
 {
     const Strongroom__OffsiteEntry *newest =
-        kind == SR_ARCHIVE_FULL ? sr_backup_newest(offsite->record, target->name, false) : NULL;
+        kind == SR_ARCHIVE_FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
     int64_t own = sr_gauge_read(&job_of(target, kind)->last_duration_ms);
     bool told = newest != NULL && newest->ended_ms > newest->begun_ms;
     *ret = (told ? (double)(newest->ended_ms - newest->begun_ms) : (double)own) / 1000;
     return true;
 }
 
-static bool shipping(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool in_progress(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                      enum sr_archive_kind kind, double *ret)
 {
-    (void)offsite;
-    *ret = (double)sr_gauge_read(&job_of(target, kind)->shipping);
+    (void)backup;
+    *ret = (double)sr_gauge_read(&job_of(target, kind)->in_progress);
     return true;
 }
 
-static bool shipped(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool completed(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                     enum sr_archive_kind kind, double *ret)
 {
-    (void)offsite;
-    *ret = (double)sr_counter_read(&job_of(target, kind)->shipped);
+    (void)backup;
+    *ret = (double)sr_counter_read(&job_of(target, kind)->completed);
     return true;
 }
 
-static bool shipped_bytes(const struct sr_backup_page *offsite,
+static bool uploaded_bytes(const struct sr_backup_page *backup,
                           const struct sr_backup_target *target, enum sr_archive_kind kind,
                           double *ret)
 {
-    (void)offsite;
-    *ret = (double)sr_counter_read(&job_of(target, kind)->shipped_bytes);
+    (void)backup;
+    *ret = (double)sr_counter_read(&job_of(target, kind)->uploaded_bytes);
     return true;
 }
 
-static bool took_over(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool takeovers(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                       enum sr_archive_kind kind, double *ret)
 {
-    (void)offsite;
+    (void)backup;
     *ret = (double)sr_counter_read(&job_of(target, kind)->took_over);
     return true;
 }
 
-static bool missed(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool missing_detected(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                    enum sr_archive_kind kind, double *ret)
 {
-    (void)offsite;
+    (void)backup;
     *ret = (double)sr_counter_read(&job_of(target, kind)->missed);
     return true;
 }
 
-static bool lag_seconds(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool lag_seconds(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                         enum sr_archive_kind kind, double *ret)
 {
-    (void)offsite;
-    int64_t value = sr_gauge_read(&target->changes->lag_ms);
+    (void)backup;
+    int64_t value = sr_gauge_read(&target->incremental->lag_ms);
     *ret = (double)value / 1000;
-    return kind == SR_ARCHIVE_CHANGES && value >= 0;
+    return kind == SR_ARCHIVE_INCREMENTAL && value >= 0;
 }
 
-static bool lag_revisions(const struct sr_backup_page *offsite,
+static bool lag_revisions(const struct sr_backup_page *backup,
                           const struct sr_backup_target *target, enum sr_archive_kind kind,
                           double *ret)
 {
-    (void)offsite;
-    int64_t value = sr_gauge_read(&target->changes->lag_revisions);
+    (void)backup;
+    int64_t value = sr_gauge_read(&target->incremental->lag_revisions);
     *ret = (double)value;
-    return kind == SR_ARCHIVE_CHANGES && value >= 0;
+    return kind == SR_ARCHIVE_INCREMENTAL && value >= 0;
 }
 
-static bool snapshots(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool full_stored(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                       enum sr_archive_kind kind, double *ret)
 {
     size_t count = 0;
     size_t unproven = 0;
-    sr_backup_page_count(offsite, target->name, &count, &unproven);
+    sr_backup_page_count(backup, target->name, &count, &unproven);
     *ret = (double)count;
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool unproven_snapshots(const struct sr_backup_page *offsite,
+static bool full_untested(const struct sr_backup_page *backup,
                                const struct sr_backup_target *target, enum sr_archive_kind kind,
                                double *ret)
 {
     size_t count = 0;
     size_t unproven = 0;
-    sr_backup_page_count(offsite, target->name, &count, &unproven);
+    sr_backup_page_count(backup, target->name, &count, &unproven);
     *ret = (double)unproven;
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool missing_snapshots(const struct sr_backup_page *offsite,
+static bool full_missing(const struct sr_backup_page *backup,
                               const struct sr_backup_target *target, enum sr_archive_kind kind,
                               double *ret)
 {
     *ret = 0;
-    for (size_t i = 0; i < offsite->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = offsite->record->entry[i];
+    for (size_t i = 0; i < backup->catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
         *ret += entry->missing_ms != 0 && strcmp(entry->target, target->name) == 0 ? 1 : 0;
     }
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool displaced(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool prefix_conflict(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                       enum sr_archive_kind kind, double *ret)
 {
-    uint64_t own = offsite->cluster_id;
-    *ret = sr_backup_place(offsite->record, target->name, own) != own ? 1 : 0;
+    uint64_t own = backup->cluster_id;
+    *ret = sr_backup_prefix_id(backup->catalog, target->name, own) != own ? 1 : 0;
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool last_proven(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool last_proven(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                         enum sr_archive_kind kind, double *ret)
 {
-    const Strongroom__OffsiteEntry *entry = sr_backup_newest(offsite->record, target->name, true);
+    const Strongroom__OffsiteEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
     *ret = entry == NULL ? 0 : (double)entry->drilled_ms / 1000;
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool drill_duration(const struct sr_backup_page *offsite,
+static bool drill_duration(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, enum sr_archive_kind kind,
                            double *ret)
 {
-    const Strongroom__OffsiteEntry *entry = sr_backup_newest(offsite->record, target->name, true);
+    const Strongroom__OffsiteEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
     *ret = entry == NULL ? 0 : (double)entry->drill_duration_ms / 1000;
     return kind == SR_ARCHIVE_FULL && entry != NULL;
 }
@@ -224,27 +224,27 @@ static const struct {
     {"offsite_last_bytes", "Size of the last archive.", SR_FAMILY_GAUGE, bytes},
     {"offsite_last_duration_seconds", "How long it took to ship the last archive.", SR_FAMILY_GAUGE,
      duration},
-    {"offsite_shipping", "Whether this node is shipping now.", SR_FAMILY_GAUGE, shipping},
-    {"offsite_shipped_total", "Archives that this node shipped.", SR_FAMILY_COUNTER, shipped},
+    {"offsite_shipping", "Whether this node is shipping now.", SR_FAMILY_GAUGE, in_progress},
+    {"offsite_shipped_total", "Archives that this node shipped.", SR_FAMILY_COUNTER, completed},
     {"offsite_shipped_bytes_total", "Bytes that this node shipped.", SR_FAMILY_COUNTER,
-     shipped_bytes},
+     uploaded_bytes},
     {"offsite_takeovers_total", "Shipments taken over from members that were gone.",
-     SR_FAMILY_COUNTER, took_over},
+     SR_FAMILY_COUNTER, takeovers},
     {"offsite_lag_seconds", "Age of the oldest change that is not at the target yet; 0: all are.",
      SR_FAMILY_GAUGE, lag_seconds},
     {"offsite_lag_revisions", "Revisions that are not at the target yet.", SR_FAMILY_GAUGE,
      lag_revisions},
-    {"offsite_snapshots", "Snapshots at the target.", SR_FAMILY_GAUGE, snapshots},
+    {"offsite_snapshots", "Snapshots at the target.", SR_FAMILY_GAUGE, full_stored},
     {"offsite_unproven_snapshots", "Snapshots at the target that no drill has restored.",
-     SR_FAMILY_GAUGE, unproven_snapshots},
+     SR_FAMILY_GAUGE, full_untested},
     {"offsite_missing_snapshots",
      "Snapshots that somebody has taken from the target within a week.", SR_FAMILY_GAUGE,
-     missing_snapshots},
+     full_missing},
     {"offsite_missed_total", "Times that this node found something gone from the target.",
-     SR_FAMILY_COUNTER, missed},
+     SR_FAMILY_COUNTER, missing_detected},
     {"offsite_displaced",
      "Whether another cluster's snapshots lie where this one's would: it ships beside them.",
-     SR_FAMILY_GAUGE, displaced},
+     SR_FAMILY_GAUGE, prefix_conflict},
     {"offsite_last_proven_restore_timestamp_seconds",
      "When a drill last restored a snapshot; 0: never.", SR_FAMILY_GAUGE, last_proven},
     {"offsite_drill_duration_seconds", "How long that drill took.", SR_FAMILY_GAUGE,
@@ -253,12 +253,12 @@ static const struct {
 
 #define FAILURES "offsite_failures_total"
 
-static void put_failures(const struct sr_backup_page *offsite, struct sr_buf *page)
+static void put_failures(const struct sr_backup_page *backup, struct sr_buf *page)
 {
     sr_exposition_header(page, FAILURES, "Shipments of this node that failed, by reason.",
                          SR_FAMILY_COUNTER);
-    for (unsigned i = 0; i < offsite->view.count; i++) {
-        const struct sr_backup_target *target = &offsite->view.targets[i];
+    for (unsigned i = 0; i < backup->view.count; i++) {
+        const struct sr_backup_target *target = &backup->view.targets[i];
         for (size_t k = 0; k < KIND_COUNT; k++) {
             for (int reason = 0; reason < SR_BACKUP_JOB_REASON_COUNT; reason++) {
                 struct sr_buf labels = {0};
@@ -276,18 +276,18 @@ static void put_failures(const struct sr_backup_page *offsite, struct sr_buf *pa
 
 void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page)
 {
-    struct sr_backup_page offsite;
-    if (sr_backup_page_open(node, &offsite)) {
+    struct sr_backup_page backup;
+    if (sr_backup_page_open(node, &backup)) {
         for (size_t i = 0; i < sizeof(job_families) / sizeof(job_families[0]); i++) {
-            put_jobs(&offsite, job_families[i].name, job_families[i].help, job_families[i].family,
+            put_jobs(&backup, job_families[i].name, job_families[i].help, job_families[i].family,
                      job_families[i].value, page);
         }
-        put_failures(&offsite, page);
-        sr_restore_tests_metrics(&offsite, page);
+        put_failures(&backup, page);
+        sr_restore_tests_metrics(&backup, page);
         sr_exposition_header(page, "offsite_next_timestamp_seconds",
                              "When the schedule has the next snapshot.", SR_FAMILY_GAUGE);
         sr_exposition_real(page, "offsite_next_timestamp_seconds", "",
-                           (double)offsite.view.next_ms / 1000);
+                           (double)backup.view.next_ms / 1000);
     }
-    sr_backup_page_close(&offsite);
+    sr_backup_page_close(&backup);
 }

@@ -14,29 +14,29 @@
 bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_page *ret)
 {
     *ret = (struct sr_backup_page){.now_ms = sr_clock_wall_ms(), .cluster_id = node->cluster_id};
-    if (node->offsite != NULL) {
-        node->offsite(node->arg, &ret->view);
+    if (node->backup_status != NULL) {
+        node->backup_status(node->arg, &ret->view);
     }
-    if (ret->view.count > 0 && sr_store_backups(node->store, &ret->record, NULL) != SR_OK) {
-        ret->record = NULL;
+    if (ret->view.count > 0 && sr_store_catalog(node->store, &ret->catalog, NULL) != SR_OK) {
+        ret->catalog = NULL;
     }
-    return ret->record != NULL;
+    return ret->catalog != NULL;
 }
 
-void sr_backup_page_close(struct sr_backup_page *offsite)
+void sr_backup_page_close(struct sr_backup_page *backup)
 {
-    if (offsite->record != NULL) {
-        strongroom__offsite_record__free_unpacked(offsite->record, NULL);
+    if (backup->catalog != NULL) {
+        strongroom__offsite_record__free_unpacked(backup->catalog, NULL);
     }
 }
 
-void sr_backup_page_count(const struct sr_backup_page *offsite, const char *target,
+void sr_backup_page_count(const struct sr_backup_page *backup, const char *target,
                           size_t *ret_count, size_t *ret_unproven)
 {
     *ret_count = 0;
     *ret_unproven = 0;
-    for (size_t i = 0; i < offsite->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = offsite->record->entry[i];
+    for (size_t i = 0; i < backup->catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
         if (strcmp(entry->target, target) == 0) {
             (*ret_count)++;
             *ret_unproven += entry->proven ? 0 : 1;
@@ -44,11 +44,11 @@ void sr_backup_page_count(const struct sr_backup_page *offsite, const char *targ
     }
 }
 
-static void put_chain(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static void put_chain(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                       enum sr_archive_kind kind, struct sr_json *json)
 {
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(offsite->record, target->name, kind);
-    const Strongroom__OffsiteClaim *claim = sr_backup_claim(offsite->record, target->name, kind);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(backup->catalog, target->name, kind);
+    const Strongroom__OffsiteClaim *claim = sr_backup_claim(backup->catalog, target->name, kind);
     sr_json_line(json, "   ");
     sr_json_begin(json, kind == SR_ARCHIVE_FULL ? "snapshots" : "changes", '{');
     if (claim == NULL) {
@@ -67,13 +67,13 @@ static void put_chain(const struct sr_backup_page *offsite, const struct sr_back
     sr_json_end(json, '}');
 }
 
-static void put_target(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static void put_target(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                        struct sr_json *json)
 {
-    const Strongroom__OffsiteEntry *proven = sr_backup_newest(offsite->record, target->name, true);
+    const Strongroom__OffsiteEntry *proven = sr_backup_newest(backup->catalog, target->name, true);
     size_t count = 0;
     size_t unproven = 0;
-    sr_backup_page_count(offsite, target->name, &count, &unproven);
+    sr_backup_page_count(backup, target->name, &count, &unproven);
     sr_json_line(json, "  ");
     sr_json_begin(json, NULL, '{');
     sr_json_text(json, "name", target->name);
@@ -81,31 +81,31 @@ static void put_target(const struct sr_backup_page *offsite, const struct sr_bac
     sr_json_number(json, "count", count);
     sr_json_number(json, "unproven", unproven);
     sr_json_number(json, "last_proven_restore_ms", proven == NULL ? 0 : proven->drilled_ms);
-    sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->changes->lag_ms));
-    sr_json_integer(json, "lag_revisions", (int64_t)sr_gauge_read(&target->changes->lag_revisions));
-    sr_restore_tests_page(offsite, target, json);
-    put_chain(offsite, target, SR_ARCHIVE_FULL, json);
-    put_chain(offsite, target, SR_ARCHIVE_CHANGES, json);
+    sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->incremental->lag_ms));
+    sr_json_integer(json, "lag_revisions", (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
+    sr_restore_tests_page(backup, target, json);
+    put_chain(backup, target, SR_ARCHIVE_FULL, json);
+    put_chain(backup, target, SR_ARCHIVE_INCREMENTAL, json);
     sr_json_end(json, '}');
 }
 
 void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
 {
-    struct sr_backup_page offsite;
+    struct sr_backup_page backup;
     sr_json_line(json, " ");
-    if (!sr_backup_page_open(node, &offsite)) {
+    if (!sr_backup_page_open(node, &backup)) {
         sr_json_null(json, "offsite");
-        sr_backup_page_close(&offsite);
+        sr_backup_page_close(&backup);
         return;
     }
     sr_json_begin(json, "offsite", '{');
-    sr_json_number(json, "epoch", offsite.record->epoch);
-    sr_json_number(json, "next_ms", offsite.view.next_ms);
+    sr_json_number(json, "epoch", backup.catalog->epoch);
+    sr_json_number(json, "next_ms", backup.view.next_ms);
     sr_json_begin(json, "targets", '[');
-    for (unsigned i = 0; i < offsite.view.count; i++) {
-        put_target(&offsite, &offsite.view.targets[i], json);
+    for (unsigned i = 0; i < backup.view.count; i++) {
+        put_target(&backup, &backup.view.targets[i], json);
     }
     sr_json_end(json, ']');
     sr_json_end(json, '}');
-    sr_backup_page_close(&offsite);
+    sr_backup_page_close(&backup);
 }

@@ -11,12 +11,12 @@
 #include "node/admin/exposition.h"
 
 /* The full backup of @target that was tested last. NULL: none was. */
-static const Strongroom__OffsiteEntry *last_drilled(const struct sr_backup_page *offsite,
+static const Strongroom__OffsiteEntry *last_drilled(const struct sr_backup_page *backup,
                                                     const char *target)
 {
     const Strongroom__OffsiteEntry *found = NULL;
-    for (size_t i = 0; i < offsite->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = offsite->record->entry[i];
+    for (size_t i = 0; i < backup->catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
         if (strcmp(entry->target, target) == 0 && entry->drilled_ms > 0 &&
             (found == NULL || entry->drilled_ms >= found->drilled_ms)) {
             found = entry;
@@ -25,45 +25,45 @@ static const Strongroom__OffsiteEntry *last_drilled(const struct sr_backup_page 
     return found;
 }
 
-typedef bool (*drill_value)(const struct sr_backup_page *offsite,
+typedef bool (*drill_value)(const struct sr_backup_page *backup,
                             const struct sr_backup_target *target, long long *ret);
 
-static bool last_drill_good(const struct sr_backup_page *offsite,
+static bool last_drill_good(const struct sr_backup_page *backup,
                             const struct sr_backup_target *target, long long *ret)
 {
-    const Strongroom__OffsiteEntry *last = last_drilled(offsite, target->name);
+    const Strongroom__OffsiteEntry *last = last_drilled(backup, target->name);
     *ret = last != NULL && last->proven ? 1 : 0;
     return last != NULL;
 }
 
-static bool drilling(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool drilling(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                      long long *ret)
 {
-    (void)offsite;
+    (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_gauge_read(&target->tests->drilling);
     return target->tests != NULL;
 }
 
-static bool drills(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool drills(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                    long long *ret)
 {
-    (void)offsite;
+    (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->proven);
     return target->tests != NULL;
 }
 
-static bool drills_adopted(const struct sr_backup_page *offsite,
+static bool drills_adopted(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, long long *ret)
 {
-    (void)offsite;
+    (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->adopted);
     return target->tests != NULL;
 }
 
-static bool drill_bytes(const struct sr_backup_page *offsite, const struct sr_backup_target *target,
+static bool drill_bytes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                         long long *ret)
 {
-    (void)offsite;
+    (void)backup;
     *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->fetched_bytes);
     return target->tests != NULL;
 }
@@ -89,13 +89,13 @@ static const struct {
 
 #define DRILL_FAILURES "offsite_drill_failures_total"
 
-static void put_drill_failures(const struct sr_backup_page *offsite, struct sr_buf *page)
+static void put_drill_failures(const struct sr_backup_page *backup, struct sr_buf *page)
 {
     sr_exposition_header(page, DRILL_FAILURES,
                          "Drills of this node that restored nothing, by reason.",
                          SR_FAMILY_COUNTER);
-    for (unsigned i = 0; i < offsite->view.count; i++) {
-        const struct sr_backup_target *target = &offsite->view.targets[i];
+    for (unsigned i = 0; i < backup->view.count; i++) {
+        const struct sr_backup_target *target = &backup->view.targets[i];
         for (int reason = 0; target->tests != NULL && reason < SR_RESTORE_TEST_REASON_COUNT;
              reason++) {
             struct sr_buf labels = {0};
@@ -109,30 +109,30 @@ static void put_drill_failures(const struct sr_backup_page *offsite, struct sr_b
     }
 }
 
-void sr_restore_tests_metrics(const struct sr_backup_page *offsite, struct sr_buf *page)
+void sr_restore_tests_metrics(const struct sr_backup_page *backup, struct sr_buf *page)
 {
     for (size_t k = 0; k < sizeof(drill_families) / sizeof(drill_families[0]); k++) {
         sr_exposition_header(page, drill_families[k].name, drill_families[k].help,
                              drill_families[k].family);
-        for (unsigned i = 0; i < offsite->view.count; i++) {
-            const struct sr_backup_target *target = &offsite->view.targets[i];
+        for (unsigned i = 0; i < backup->view.count; i++) {
+            const struct sr_backup_target *target = &backup->view.targets[i];
             struct sr_buf labels = {0};
             long long value = 0;
             sr_labels_add(&labels, "target", target->name);
-            if (drill_families[k].value(offsite, target, &value)) {
+            if (drill_families[k].value(backup, target, &value)) {
                 sr_exposition_integer(page, drill_families[k].name, (const char *)labels.data,
                                       value);
             }
             sr_buf_close(&labels);
         }
     }
-    put_drill_failures(offsite, page);
+    put_drill_failures(backup, page);
 }
 
-void sr_restore_tests_page(const struct sr_backup_page *offsite,
+void sr_restore_tests_page(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, struct sr_json *json)
 {
-    const Strongroom__OffsiteEntry *last = last_drilled(offsite, target->name);
+    const Strongroom__OffsiteEntry *last = last_drilled(backup, target->name);
     sr_json_begin(json, "drill", '{');
     sr_json_bool(json, "drilling",
                  target->tests != NULL && sr_gauge_read(&target->tests->drilling) != 0);

@@ -52,8 +52,8 @@ struct sr_service_context {
     unsigned (*feature_level)(void *arg);
     /* What this node knows of backups, and how to begin one at once. Any thread. NULL: this node
      * makes no backups. */
-    void (*offsite)(void *arg, struct sr_backup_scheduler_view *ret);
-    void (*back_up_now)(void *arg);
+    void (*backup_status)(void *arg, struct sr_backup_scheduler_view *ret);
+    void (*start_backup)(void *arg);
     /* As sr_rotation_list and sr_rotation_change. */
     struct sr_key_list *(*keys)(void *arg);
     int (*change_key)(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err);

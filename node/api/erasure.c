@@ -159,7 +159,7 @@ void service_erasure_status(struct sr_service *service, struct sr_call *call,
     response.n_holders = response.record->epoch > 0 ? holders.count : 0;
     response.grace_period_ms = config_of(service)->erasure.grace_period_ms;
     Strongroom__OffsiteRecord *catalog = NULL;
-    sr_check(sr_store_backups(store, &catalog, NULL) == SR_OK);
+    sr_check(sr_store_catalog(store, &catalog, NULL) == SR_OK);
     struct sr_readable_backups *readable =
         sr_readable_backups(config_of(service)->offsite, catalog, response.record->legacy,
                             sr_checked_clock(sr_clock_wall_ms()).earliest_ms);

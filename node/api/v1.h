@@ -29,11 +29,11 @@ void service_v1_member_promote(struct sr_service *service, struct sr_call *call,
 void service_drain(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
 
 /* v1_snapshots.c */
-void service_offsite_status(struct sr_service *service, struct sr_call *call,
+void api_backup_status(struct sr_service *service, struct sr_call *call,
                             ProtobufCMessage *message);
-void service_snapshot_now(struct sr_service *service, struct sr_call *call,
+void api_backup_create(struct sr_service *service, struct sr_call *call,
                           ProtobufCMessage *message);
-void service_snapshot_forget(struct sr_service *service, struct sr_call *call,
+void api_backup_remove_target(struct sr_service *service, struct sr_call *call,
                              ProtobufCMessage *message);
 
 /* v1_keys.c */

@@ -112,7 +112,7 @@ void service_key_rotate(struct sr_service *service, struct sr_call *call, Protob
     if (strcmp(kind, "data") == 0) {
         begin_change(service, call, SR_DATA_KEY);
     } else if (strcmp(kind, "archive") == 0) {
-        begin_change(service, call, SR_ARCHIVE_KEY);
+        begin_change(service, call, SR_BACKUP_SECRET_KEY);
     } else {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: kind: must be data or archive");
     }

@@ -13,15 +13,15 @@
 #include "storage/state/backups.h"
 
 /* The backup catalogue. NULL: it could not be read, and the call has been answered. */
-static Strongroom__OffsiteRecord *load_catalogue(struct sr_service *service, struct sr_call *call)
+static Strongroom__OffsiteRecord *load_catalog(struct sr_service *service, struct sr_call *call)
 {
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__OffsiteRecord *catalog = NULL;
     struct sr_err err = {0};
-    if (sr_store_backups(service->context->store, &record, &err) != SR_OK) {
+    if (sr_store_catalog(service->context->store, &catalog, &err) != SR_OK) {
         sr_call_fail(call, SR_GRPC_DATA_LOSS, err.text);
         return NULL;
     }
-    return record;
+    return catalog;
 }
 
 /* What this node knows of its targets. */
@@ -29,12 +29,12 @@ static void get_view(const struct sr_service *service, struct sr_backup_schedule
 {
     const struct sr_service_context *context = service->context;
     *view = (struct sr_backup_scheduler_view){0};
-    if (context->offsite != NULL) {
-        context->offsite(context->arg, view);
+    if (context->backup_status != NULL) {
+        context->backup_status(context->arg, view);
     }
 }
 
-static void fill_target(const struct sr_service *service, const Strongroom__OffsiteRecord *record,
+static void fill_target(const struct sr_service *service, const Strongroom__OffsiteRecord *catalog,
                         const struct sr_backup_target *from, Strongroom__V1__OffsiteTarget *target)
 {
     uint64_t own = service->context->cluster_id;
@@ -42,23 +42,23 @@ static void fill_target(const struct sr_service *service, const Strongroom__Offs
     target->name = service_unconst(from->name);
     target->url = service_unconst(from->url);
     target->region = service_unconst(from->region);
-    target->lag_ms = sr_gauge_read(&from->changes->lag_ms);
-    target->lag_revisions = sr_gauge_read(&from->changes->lag_revisions);
-    target->place = sr_backup_place(record, from->name, own);
+    target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
+    target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
+    target->place = sr_backup_prefix_id(catalog, from->name, own);
     target->displaced = target->place != own;
     struct sr_backup_window window;
-    if (sr_backup_window(record, from->name, &window)) {
+    if (sr_backup_window(catalog, from->name, &window)) {
         target->restorable_from_ms = window.from_ms;
         target->restorable_until_ms = window.until_ms;
     }
 }
 
-void service_offsite_status(struct sr_service *service, struct sr_call *call,
+void api_backup_status(struct sr_service *service, struct sr_call *call,
                             ProtobufCMessage *message)
 {
     (void)message;
     Strongroom__V1__OffsiteStatusResponse response = STRONGROOM__V1__OFFSITE_STATUS_RESPONSE__INIT;
-    response.record = load_catalogue(service, call);
+    response.record = load_catalog(service, call);
     if (response.record == NULL) {
         return;
     }
@@ -83,7 +83,7 @@ void service_offsite_status(struct sr_service *service, struct sr_call *call,
     strongroom__offsite_record__free_unpacked(response.record, NULL);
 }
 
-void service_snapshot_now(struct sr_service *service, struct sr_call *call,
+void api_backup_create(struct sr_service *service, struct sr_call *call,
                           ProtobufCMessage *message)
 {
     (void)message;
@@ -96,12 +96,12 @@ void service_snapshot_now(struct sr_service *service, struct sr_call *call,
                      "section");
         return;
     }
-    if (sr_store_backups_epoch(context->store) == 0) {
-        sr_call_fail_api(call, SR_API_OFFSITE_UNKNOWN);
+    if (sr_store_catalog_epoch(context->store) == 0) {
+        sr_call_fail_api(call, SR_API_BACKUP_NO_CATALOG);
         return;
     }
     Strongroom__V1__SnapshotNowResponse response = STRONGROOM__V1__SNAPSHOT_NOW_RESPONSE__INIT;
-    response.record = load_catalogue(service, call);
+    response.record = load_catalog(service, call);
     if (response.record == NULL) {
         return;
     }
@@ -113,7 +113,7 @@ void service_snapshot_now(struct sr_service *service, struct sr_call *call,
     response.n_targets = view.count;
     sr_log(SR_LOG_INFO, "audit", "asked for a snapshot", "actor=\"%s\"", call->actor);
     int64_t revision = sr_store_revision(context->store);
-    context->back_up_now(context->arg);
+    context->start_backup(context->arg);
     service_reply(service, call, revision, &response.base);
     strongroom__offsite_record__free_unpacked(response.record, NULL);
 }
@@ -138,18 +138,18 @@ static bool is_in_use(const struct sr_service *service, struct sr_call *call, co
     return false;
 }
 
-void service_snapshot_forget(struct sr_service *service, struct sr_call *call,
+void api_backup_remove_target(struct sr_service *service, struct sr_call *call,
                              ProtobufCMessage *message)
 {
     const Strongroom__V1__SnapshotForgetRequest *request =
         (const Strongroom__V1__SnapshotForgetRequest *)message;
-    Strongroom__OffsiteRecord *record = load_catalogue(service, call);
-    if (record == NULL) {
+    Strongroom__OffsiteRecord *catalog = load_catalog(service, call);
+    if (catalog == NULL) {
         return;
     }
-    bool known = sr_backup_chain(record, request->target, SR_ARCHIVE_FULL) != NULL ||
-                 sr_backup_chain(record, request->target, SR_ARCHIVE_CHANGES) != NULL;
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    bool known = sr_backup_chain(catalog, request->target, SR_ARCHIVE_FULL) != NULL ||
+                 sr_backup_chain(catalog, request->target, SR_ARCHIVE_INCREMENTAL) != NULL;
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
     if (!known) {
         sr_call_fail(call, SR_GRPC_NOT_FOUND,
                      "strongroom: target: the catalogue has no target with this name");
@@ -158,11 +158,11 @@ void service_snapshot_forget(struct sr_service *service, struct sr_call *call,
     if (is_in_use(service, call, request->target)) {
         return;
     }
-    Strongroom__OffsiteForget forget = STRONGROOM__OFFSITE_FORGET__INIT;
-    forget.target = request->target;
+    Strongroom__OffsiteForget removal = STRONGROOM__OFFSITE_FORGET__INIT;
+    removal.target = request->target;
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET;
-    change.forget = &forget;
+    change.forget = &removal;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_OFFSITE;
     command.offsite = &change;

@@ -30,7 +30,7 @@
 int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_context *context,
                         struct sr_err *err)
 {
-    const struct sr_config_offsite *config = context->config;
+    const struct sr_config_backup *config = context->config;
     int status = SR_OK;
     mover->context = context;
     for (unsigned i = 0; status == SR_OK && i < config->targets_count; i++) {
@@ -63,8 +63,8 @@ static uint64_t now_ns(const struct sr_audit_mover *mover)
 /* ---- Moving ---- */
 
 struct move {
-    const Strongroom__OffsiteRecord *catalogue;
-    struct sr_archive_secret *secret;
+    const Strongroom__OffsiteRecord *catalog;
+    struct sr_backup_secret *secret;
     struct sr_audit_span span;
     struct sr_buf blocks;
     uint64_t newest_ms;
@@ -72,26 +72,26 @@ struct move {
 
 /* The last entry that the backups at every target have. SR_REFUSED: this member cannot reach every
  * target. */
-static int find_backed_up(const struct sr_config_offsite *config,
-                          const Strongroom__OffsiteRecord *catalogue, uint64_t *ret,
+static int find_backed_up(const struct sr_config_backup *config,
+                          const Strongroom__OffsiteRecord *catalog, uint64_t *ret,
                           struct sr_err *err)
 {
     *ret = config->targets_count > 0 ? UINT64_MAX : 0;
     for (unsigned i = 0; i < config->targets_count; i++) {
         uint64_t has =
-            sr_backup_audit_until(catalogue, config->targets[i].name, config->changes_every_ms > 0);
+            sr_backup_audit_until(catalog, config->targets[i].name, config->changes_every_ms > 0);
         *ret = has < *ret ? has : *ret;
     }
-    for (size_t i = 0; i < catalogue->n_chain; i++) {
+    for (size_t i = 0; i < catalog->n_chain; i++) {
         bool is_configured = false;
         for (unsigned k = 0; k < config->targets_count; k++) {
-            is_configured |= strcmp(config->targets[k].name, catalogue->chain[i]->target) == 0;
+            is_configured |= strcmp(config->targets[k].name, catalog->chain[i]->target) == 0;
         }
         if (!is_configured) {
             return sr_err_set(err, SR_REFUSED,
                               "the target %s is not in this node's configuration: add it, or run "
                               "`strongroom snapshot forget`",
-                              catalogue->chain[i]->target);
+                              catalog->chain[i]->target);
         }
     }
     return SR_OK;
@@ -146,7 +146,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
                                             .recovery = context->recovery,
                                             .recovery_count = context->recovery_count};
     const struct sr_audit_segment segment = {
-        .place = sr_backup_place(move->catalogue, config->name, context->cluster_id),
+        .place = sr_backup_prefix_id(move->catalog, config->name, context->cluster_id),
         .last = move->span.head.number,
         .last_hash = sr_get_u64(move->span.head.hash),
         .after = move->span.base.number,
@@ -165,7 +165,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     sr_buf_append(&file, move->blocks.data, move->blocks.size);
     int status = to->probed ? SR_OK : sr_target_probe(to->target, false, err);
     to->probed = status == SR_OK;
-    status = status == SR_OK ? sr_object_encrypt(name, &ring, move->catalogue, &file, err) : status;
+    status = status == SR_OK ? sr_object_encrypt(name, &ring, move->catalog, &file, err) : status;
     status = status == SR_OK
                  ? sr_target_put_bytes(to->target, name, file.data, file.size, &options, err)
                  : status;
@@ -193,15 +193,15 @@ static int propose(const struct sr_backup_context *context, const struct move *m
                                 : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
-static int move_segment(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalogue,
+static int move_segment(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalog,
                         struct sr_err *err)
 {
     const struct sr_backup_context *context = mover->context;
-    struct move move = {.catalogue = catalogue};
+    struct move move = {.catalog = catalog};
     uint64_t until = 0;
-    int status = find_backed_up(context->config, catalogue, &until, err);
+    int status = find_backed_up(context->config, catalog, &until, err);
     status = status == SR_OK ? read_segment(context->store, until, &move, err) : status;
-    status = status == SR_OK ? sr_store_archive_secret(context->store, &move.secret, err) : status;
+    status = status == SR_OK ? sr_store_backup_secret(context->store, &move.secret, err) : status;
     for (unsigned i = 0; status == SR_OK && i < context->config->targets_count; i++) {
         status = upload(mover, i, &move, err);
     }
@@ -212,12 +212,12 @@ static int move_segment(struct sr_audit_mover *mover, const Strongroom__OffsiteR
         sr_log(SR_LOG_INFO, "audit", "entries moved to the backup targets",
                "first=%" PRIu64 " last=%" PRIu64, move.span.base.number + 1, move.span.head.number);
     }
-    sr_archive_secret_free(move.secret);
+    sr_backup_secret_free(move.secret);
     sr_buf_wipe(&move.blocks);
     return status;
 }
 
-static void move_if_due(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalogue)
+static void move_if_due(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_backup_context *context = mover->context;
     const struct sr_store_metrics *metrics = sr_store_metrics(context->store);
@@ -238,7 +238,7 @@ static void move_if_due(struct sr_audit_mover *mover, const Strongroom__OffsiteR
     if (now_ns(mover) < mover->move_ns + (bytes == mover->moved_bytes ? wait_ns : 0)) {
         return;
     }
-    int status = move_segment(mover, catalogue, &err);
+    int status = move_segment(mover, catalog, &err);
     mover->moved_bytes = status == SR_OK ? bytes : 0;
     mover->move_ns = now_ns(mover) + (status == SR_OK ? 0 : wait_ns);
     if (status != SR_OK && status != SR_CLOSED) {
@@ -273,7 +273,7 @@ static int add_expired(void *arg, const struct sr_target_object *object, struct 
 
 /* Delete one batch of this cluster's segments that end at or before the entry @until. */
 static void delete_expired(struct sr_audit_mover *mover, unsigned index,
-                           const Strongroom__OffsiteRecord *catalogue, uint64_t until)
+                           const Strongroom__OffsiteRecord *catalog, uint64_t until)
 {
     const char *target = mover->context->config->targets[index].name;
     struct sr_mover_target *at = &mover->targets[index];
@@ -282,11 +282,11 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
     char name[SR_TARGET_NAME_MAX];
     /* Before the first backup, the folder may be that of another cluster with the same id. */
     if (until <= at->deleted_until || now_ns(mover) < at->delete_ns ||
-        sr_backup_newest(catalogue, target, false) == NULL) {
+        sr_backup_newest(catalog, target, false) == NULL) {
         return;
     }
     (void)snprintf(name, sizeof(name), SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/",
-                   sr_backup_place(catalogue, target, mover->context->cluster_id));
+                   sr_backup_prefix_id(catalog, target, mover->context->cluster_id));
     int status = sr_target_list(at->target, name, add_expired, &expired, &err);
     status = status == SR_LIMIT ? SR_OK : status;
     for (size_t i = 0; status == SR_OK && i < expired.count; i++) {
@@ -306,24 +306,24 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
 void sr_audit_mover_step(struct sr_audit_mover *mover)
 {
     const struct sr_backup_context *context = mover->context;
-    Strongroom__OffsiteRecord *catalogue = NULL;
+    Strongroom__OffsiteRecord *catalog = NULL;
     struct sr_audit_mark expiry;
     struct sr_err err = {0};
     if (sr_store_audit_epoch(context->store) == 0 ||
         context->env.rank(context->env.arg) == SR_RANK_NONE ||
-        sr_store_backups(context->store, &catalogue, &err) != SR_OK) {
+        sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
-    Strongroom__V1__AuditRecord *record = sr_store_audit(context->store);
-    if (record->policy->enabled) {
-        move_if_due(mover, catalogue);
+    Strongroom__V1__AuditRecord *catalog = sr_store_audit(context->store);
+    if (catalog->policy->enabled) {
+        move_if_due(mover, catalog);
     }
-    if (record->expiry_mark.len > 0 &&
-        sr_audit_mark_open(record->expiry_mark, &expiry, &err) == SR_OK) {
+    if (catalog->expiry_mark.len > 0 &&
+        sr_audit_mark_open(catalog->expiry_mark, &expiry, &err) == SR_OK) {
         for (unsigned i = 0; i < context->config->targets_count; i++) {
-            delete_expired(mover, i, catalogue, expiry.base.number);
+            delete_expired(mover, i, catalog, expiry.base.number);
         }
     }
-    sr_audit_record_free(record);
-    strongroom__offsite_record__free_unpacked(catalogue, NULL);
+    sr_audit_record_free(catalog);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }

@@ -19,17 +19,17 @@
 
 /* The name of the archive contains its revision, and only the archive's header tells that. So the
  * upload begins when the header is there. */
-struct put {
+struct upload {
     struct sr_backup *backup;
-    struct sr_target_put *open;
+    struct sr_target_put *handle;
     struct sr_buf head; /* the first bytes, until the header is complete */
 };
 
-static int begin_archive(struct put *put, struct sr_err *err)
+static int start_upload(struct upload *upload, struct sr_err *err)
 {
-    struct sr_backup *backup = put->backup;
+    struct sr_backup *backup = upload->backup;
     struct sr_archive_header header;
-    int status = sr_archive_peek(put->head.data, put->head.size, &header, err);
+    int status = sr_archive_peek(upload->head.data, upload->head.size, &header, err);
     if (status != SR_OK) {
         return status;
     }
@@ -38,33 +38,33 @@ static int begin_archive(struct put *put, struct sr_err *err)
     sr_object_name(backup->place, backup->kind, backup->sequence, header.revision,
                    SR_OBJECT_MANIFEST, backup->manifest_name);
     struct sr_target_put_options options = {.retain_until_ms = backup->locked_until_ms};
-    backup->blames_put = true;
-    status = sr_target_put_begin(backup->target, backup->archive_name, &options, &put->open, err);
+    backup->is_target_error = true;
+    status = sr_target_put_begin(backup->target, backup->archive_name, &options, &upload->handle, err);
     if (status == SR_OK) {
-        status = sr_target_put_write(put->open, put->head.data, put->head.size, err);
+        status = sr_target_put_write(upload->handle, upload->head.data, upload->head.size, err);
     }
-    backup->blames_put = status != SR_OK;
+    backup->is_target_error = status != SR_OK;
     return status;
 }
 
-static int put_bytes(void *arg, const void *data, size_t size, struct sr_err *err)
+static int upload_bytes(void *arg, const void *data, size_t size, struct sr_err *err)
 {
-    struct put *put = arg;
-    struct sr_backup *backup = put->backup;
+    struct upload *upload = arg;
+    struct sr_backup *backup = upload->backup;
     if (atomic_load(backup->lost) || atomic_load(&backup->context->stopping)) {
         return sr_err_set(err, SR_CLOSED, "%s",
                           atomic_load(backup->lost) ? "the claim is another member's by now"
                                                     : "the node stops");
     }
-    if (backup->put != NULL) {
-        atomic_fetch_add_explicit(backup->put, size, memory_order_relaxed);
+    if (backup->progress_bytes != NULL) {
+        atomic_fetch_add_explicit(backup->progress_bytes, size, memory_order_relaxed);
     }
-    if (put->open == NULL) {
-        sr_buf_append(&put->head, data, size);
-        return put->head.size < SR_ARCHIVE_HEADER_BYTES ? SR_OK : begin_archive(put, err);
+    if (upload->handle == NULL) {
+        sr_buf_append(&upload->head, data, size);
+        return upload->head.size < SR_ARCHIVE_HEADER_BYTES ? SR_OK : start_upload(upload, err);
     }
-    int status = sr_target_put_write(put->open, data, size, err);
-    backup->blames_put = status != SR_OK;
+    int status = sr_target_put_write(upload->handle, data, size, err);
+    backup->is_target_error = status != SR_OK;
     return status;
 }
 
@@ -79,27 +79,27 @@ static int write_archive(struct sr_backup *backup, const struct sr_archive_keys 
     if (backup->kind == SR_ARCHIVE_FULL) {
         return sr_archive_write_full(context->store, &options, sink, &backup->info, err);
     }
-    struct sr_archive_mark *marks =
+    struct sr_time_marker *marks =
         sr_marks_after(context->marks, backup->since, &options.mark_count);
     options.marks = marks;
     options.audit_since =
-        sr_backup_audit_since(backup->record, backup->config->name, backup->since);
-    int status = sr_archive_write_changes(context->store, backup->since, 0, &options, sink,
+        sr_backup_audit_since(backup->catalog, backup->config->name, backup->since);
+    int status = sr_archive_write_incremental(context->store, backup->since, 0, &options, sink,
                                           &backup->info, err);
     sr_free(marks);
     return status;
 }
 
-static int put_archive(struct sr_backup *backup, const struct sr_archive_keys *keys,
-                       const struct sr_archive_sink *sink, struct put *put, struct sr_err *err)
+static int upload_archive(struct sr_backup *backup, const struct sr_archive_keys *keys,
+                       const struct sr_archive_sink *sink, struct upload *upload, struct sr_err *err)
 {
     int status = write_archive(backup, keys, sink, err);
     if (status == SR_OK) {
-        sr_check(put->open != NULL);
-        status = sr_target_put_finish(put->open, NULL, err);
-        put->open = NULL;
-        backup->is_put = status == SR_OK;
-        backup->blames_put = status != SR_OK;
+        sr_check(upload->handle != NULL);
+        status = sr_target_put_finish(upload->handle, NULL, err);
+        upload->handle = NULL;
+        backup->is_uploaded = status == SR_OK;
+        backup->is_target_error = status != SR_OK;
     }
     return status;
 }
@@ -111,9 +111,9 @@ static void fill_kept(const struct sr_backup *backup, uint64_t previous,
                       Strongroom__ManifestLink *links, Strongroom__ManifestLink **pointers,
                       Strongroom__Manifest *manifest)
 {
-    const Strongroom__OffsiteRecord *record = backup->record;
-    for (size_t i = 0; i < record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = record->entry[i];
+    const Strongroom__OffsiteRecord *catalog = backup->catalog;
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
         if (strcmp(entry->target, backup->config->name) == 0 && entry->sequence != previous &&
             manifest->n_kept < SR_MANIFEST_KEPT_MAX) {
             Strongroom__ManifestLink *link = &links[manifest->n_kept];
@@ -131,8 +131,8 @@ static void fill_kept(const struct sr_backup *backup, uint64_t previous,
 static const Strongroom__OffsiteEntry *base_of(const struct sr_backup *backup)
 {
     const Strongroom__OffsiteEntry *found = NULL;
-    for (size_t i = 0; i < backup->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = backup->record->entry[i];
+    for (size_t i = 0; i < backup->catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
         bool is_ours = strcmp(entry->target, backup->config->name) == 0;
         if (is_ours && (found == NULL || entry->revision <= backup->since)) {
             found = entry;
@@ -147,12 +147,12 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
     uint64_t seen_ms = sr_marks_time_of(context->marks, backup->info.header.revision);
     backup->newest_change_ms =
         seen_ms > 0 && seen_ms < backup->begun_ms ? seen_ms : backup->begun_ms;
-    if (backup->kind == SR_ARCHIVE_CHANGES && backup->info.newest_time_ms > 0) {
+    if (backup->kind == SR_ARCHIVE_INCREMENTAL && backup->info.newest_time_ms > 0) {
         backup->newest_change_ms = backup->info.newest_time_ms;
     }
     const Strongroom__OffsiteChain *chain =
-        sr_backup_chain(backup->record, backup->config->name, backup->kind);
-    if (backup->kind == SR_ARCHIVE_CHANGES && chain != NULL &&
+        sr_backup_chain(backup->catalog, backup->config->name, backup->kind);
+    if (backup->kind == SR_ARCHIVE_INCREMENTAL && chain != NULL &&
         chain->until_revision == backup->info.header.revision) {
         backup->newest_change_ms = chain->newest_change_ms; /* only the audit log has grown */
     }
@@ -175,7 +175,7 @@ static char *unconst(const char *text)
     return cast.out;
 }
 
-static bool is_configured(const struct sr_config_offsite *config, const char *target)
+static bool is_configured(const struct sr_config_backup *config, const char *target)
 {
     for (size_t i = 0; i < config->targets_count; i++) {
         if (strcmp(config->targets[i].name, target) == 0) {
@@ -188,19 +188,19 @@ static bool is_configured(const struct sr_config_offsite *config, const char *ta
 /* This target may have had another name. Nothing follows the backups of that name, so nothing else
  * would vouch for them once their key is a former one (decision 0041). Returns how many there are.
  */
-static size_t list_renamed(const struct sr_config_offsite *config,
-                           const Strongroom__OffsiteRecord *record,
+static size_t list_renamed(const struct sr_config_backup *config,
+                           const Strongroom__OffsiteRecord *catalog,
                            ProtobufCBinaryData digests[SR_BACKUP_RENAMED_MAX])
 {
     size_t count = 0;
-    for (size_t i = 0; i < record->n_entry; i++) {
-        if (!is_configured(config, record->entry[i]->target)) {
-            digests[count++] = record->entry[i]->manifest_sha256;
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        if (!is_configured(config, catalog->entry[i]->target)) {
+            digests[count++] = catalog->entry[i]->manifest_sha256;
         }
     }
-    for (size_t i = 0; i < record->n_chain && count < SR_BACKUP_RENAMED_MAX; i++) {
-        const Strongroom__OffsiteChain *chain = record->chain[i];
-        if (chain->kind == SR_ARCHIVE_CHANGES && chain->last_sequence > 0 &&
+    for (size_t i = 0; i < catalog->n_chain && count < SR_BACKUP_RENAMED_MAX; i++) {
+        const Strongroom__OffsiteChain *chain = catalog->chain[i];
+        if (chain->kind == SR_ARCHIVE_INCREMENTAL && chain->last_sequence > 0 &&
             !is_configured(config, chain->target)) {
             digests[count++] = chain->last_manifest_sha256;
         }
@@ -210,35 +210,35 @@ static size_t list_renamed(const struct sr_config_offsite *config,
 
 /* Read the catalogue after the secret. So it already names the key that the secret has replaced. */
 static int sign(struct sr_backup *backup, struct sr_manifest_draft *draft,
-                const struct sr_archive_secret *secret, struct sr_buf *ret_file, struct sr_err *err)
+                const struct sr_backup_secret *secret, struct sr_buf *ret_file, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
-    Strongroom__OffsiteRecord *record = NULL;
-    int status = sr_store_backups(context->store, &record, err);
+    Strongroom__OffsiteRecord *catalog = NULL;
+    int status = sr_store_catalog(context->store, &catalog, err);
     if (status != SR_OK) {
         return status;
     }
-    sr_signers_tell(draft, record, secret->public_key);
+    sr_signers_tell(draft, catalog, secret->public_key);
     Strongroom__Manifest manifest = draft->manifest;
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
     if (backup->kind == SR_ARCHIVE_FULL && manifest.n_former_keys > 0 &&
         context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_LEASES) {
-        manifest.n_renamed_sha256 = list_renamed(context->config, record, renamed);
+        manifest.n_renamed_sha256 = list_renamed(context->config, catalog, renamed);
         manifest.renamed_sha256 = renamed;
     }
     status =
         sr_manifest_sign(&manifest, secret->signing_seed, ret_file, backup->manifest_sha256, err);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
     return status;
 }
 
-static int put_manifest(struct sr_backup *backup, const struct sr_archive_digests *digests,
+static int upload_manifest(struct sr_backup *backup, const struct sr_archive_digests *digests,
                         const struct sr_archive_keyring *ring, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
     const Strongroom__OffsiteChain *chain =
-        sr_backup_chain(backup->record, backup->config->name, backup->kind);
-    size_t entries = backup->record->n_entry + 1;
+        sr_backup_chain(backup->catalog, backup->config->name, backup->kind);
+    size_t entries = backup->catalog->n_entry + 1;
     Strongroom__ManifestLink *links = sr_zalloc(entries * sizeof(*links));
     Strongroom__ManifestLink **pointers = sr_zalloc(entries * sizeof(*pointers));
     struct sr_manifest_draft draft;
@@ -270,7 +270,7 @@ static int put_manifest(struct sr_backup *backup, const struct sr_archive_digest
         struct sr_target_put_options options = {.retain_until_ms = backup->locked_until_ms};
         status = sr_target_put_bytes(backup->target, backup->manifest_name, file.data, file.size,
                                      &options, err);
-        backup->blames_put = status != SR_OK;
+        backup->is_target_error = status != SR_OK;
     }
     sr_buf_close(&file);
     sr_manifest_draft_close(&draft);
@@ -281,33 +281,33 @@ static int put_manifest(struct sr_backup *backup, const struct sr_archive_digest
 
 /* ---- Both ---- */
 
-static int make(struct sr_backup *backup, const struct sr_archive_secret *secret,
+static int create_backup(struct sr_backup *backup, const struct sr_backup_secret *secret,
                 struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
     struct sr_archive_keyring ring = {
         .secret = secret, .recovery = context->recovery, .recovery_count = context->recovery_count};
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);
-    struct put put = {.backup = backup};
-    struct sr_archive_sink sink = {.put = put_bytes, .arg = &put};
+    struct upload upload = {.backup = backup};
+    struct sr_archive_sink sink = {.put = upload_bytes, .arg = &upload};
     struct sr_archive_digest *digest = sr_archive_digest_new(&sink);
     struct sr_archive_digests digests;
-    int status = put_archive(backup, &keys, sr_archive_digest_sink(digest), &put, err);
+    int status = upload_archive(backup, &keys, sr_archive_digest_sink(digest), &upload, err);
     if (status == SR_OK) {
         status = sr_archive_digest_end(digest, &digests, err);
     }
     if (status == SR_OK && sr_key_keeper_is_behind(backup->keys, backup->info.header.index)) {
         status = sr_key_keeper_ensure(backup->keys, false, err);
-        backup->blames_put = status != SR_OK;
+        backup->is_target_error = status != SR_OK;
     }
     if (status == SR_OK && atomic_load(backup->lost)) {
         status = sr_err_set(err, SR_CLOSED, "the claim is another member's by now");
     }
     if (status == SR_OK) {
-        status = put_manifest(backup, &digests, &ring, err);
+        status = upload_manifest(backup, &digests, &ring, err);
     }
-    sr_target_put_abort(put.open);
-    sr_buf_close(&put.head);
+    sr_target_put_abort(upload.handle);
+    sr_buf_close(&upload.head);
     sr_archive_digest_free(digest);
     return status;
 }
@@ -315,8 +315,8 @@ static int make(struct sr_backup *backup, const struct sr_archive_secret *secret
 int sr_backup_make(struct sr_backup *backup, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
-    struct sr_archive_secret *secret = NULL;
-    int status = sr_store_archive_secret(context->store, &secret, err);
+    struct sr_backup_secret *secret = NULL;
+    int status = sr_store_backup_secret(context->store, &secret, err);
     if (status != SR_OK) {
         return sr_err_set(err, SR_AGAIN, "the cluster has no archive secret yet");
     }
@@ -325,12 +325,12 @@ int sr_backup_make(struct sr_backup *backup, struct sr_err *err)
         backup->locked_until_ms = backup->begun_ms + backup->config->lock_days * DAY_MS;
     }
     status = sr_key_keeper_ensure(backup->keys, backup->kind == SR_ARCHIVE_FULL, err);
-    backup->blames_put = status != SR_OK;
+    backup->is_target_error = status != SR_OK;
     if (status == SR_OK) {
-        status = make(backup, secret, err);
+        status = create_backup(backup, secret, err);
     }
-    sr_archive_secret_free(secret);
-    if (status != SR_OK && backup->is_put) {
+    sr_backup_secret_free(secret);
+    if (status != SR_OK && backup->is_uploaded) {
         sr_backup_undo(backup);
     }
     return status;
@@ -338,7 +338,7 @@ int sr_backup_make(struct sr_backup *backup, struct sr_err *err)
 
 void sr_backup_undo(const struct sr_backup *backup)
 {
-    sr_check(backup->is_put); /* or its names may be those of another backup */
+    sr_check(backup->is_uploaded); /* or its names may be those of another backup */
     struct sr_err ignored = {0};
     int status = sr_target_remove(backup->target, backup->manifest_name, &ignored);
     /* If the manifest cannot be removed, keep its archive too. Pruning removes both later. */

@@ -19,13 +19,13 @@ struct sr_backup {
     const struct sr_config_target *config;
     struct sr_target *target;
     struct sr_key_keeper *keys;
-    const Strongroom__OffsiteRecord *record; /* the backup catalogue, as of the claim */
+    const Strongroom__OffsiteRecord *catalog; /* the backup catalogue, as of the claim */
     enum sr_archive_kind kind;
     uint64_t sequence;
     uint64_t place;     /* the cluster id in its name */
     int64_t since;      /* changes */
     atomic_bool *lost;  /* another member has the claim now: stop */
-    atomic_ullong *put; /* counts the bytes that were sent; may be NULL */
+    atomic_ullong *progress_bytes; /* counts the bytes that were sent; may be NULL */
 
     /* The result. */
     struct sr_archive_info info;
@@ -36,13 +36,13 @@ struct sr_backup {
     uint64_t ended_ms;
     uint64_t newest_change_ms;
     uint64_t locked_until_ms;
-    bool is_put;     /* the archive is at the target */
-    bool blames_put; /* the target failed, not this node */
+    bool is_uploaded;     /* the archive is at the target */
+    bool is_target_error; /* the target failed, not this node */
 };
 
 /* Make the backup. The result fields must be zero before. After a failure, what was uploaded has
  * been removed, if the target allowed it.
- * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REFUSED and !blames_put:
+ * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REFUSED and !is_target_error:
  * changes that are needed have been compacted away. SR_CLOSED: the node stops, or the claim is
  * lost. */
 int sr_backup_make(struct sr_backup *backup, struct sr_err *err);

@@ -63,27 +63,27 @@ static enum sr_backup_rank rank(void *arg)
 static bool is_member(void *arg, uint64_t member)
 {
     const struct sr_backups *backups = arg;
-    Strongroom__ClusterRecord *record = NULL;
-    if (sr_store_cluster(backups->store, &record, NULL) != SR_OK) {
+    Strongroom__ClusterRecord *membership = NULL;
+    if (sr_store_cluster(backups->store, &membership, NULL) != SR_OK) {
         return true;
     }
-    bool found = record->epoch == 0;
-    for (size_t i = 0; i < record->n_members && !found; i++) {
-        found = record->members[i]->id == member;
+    bool found = membership->epoch == 0;
+    for (size_t i = 0; i < membership->n_members && !found; i++) {
+        found = membership->members[i]->id == member;
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__cluster_record__free_unpacked(membership, NULL);
     return found;
 }
 
 static unsigned level(void *arg)
 {
     const struct sr_backups *backups = arg;
-    Strongroom__ClusterRecord *record = NULL;
-    if (sr_store_cluster(backups->store, &record, NULL) != SR_OK) {
+    Strongroom__ClusterRecord *membership = NULL;
+    if (sr_store_cluster(backups->store, &membership, NULL) != SR_OK) {
         return 0;
     }
-    unsigned found = sr_cluster_level(record);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    unsigned found = sr_cluster_level(membership);
+    strongroom__cluster_record__free_unpacked(membership, NULL);
     return found;
 }
 
@@ -92,7 +92,7 @@ static enum sr_api_error change(void *arg, const Strongroom__OffsiteChange *want
     const struct sr_backups *backups = arg;
     unsigned timeout_ms =
         atomic_load(&backups->stopping) ? LAST_CHANGE_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
-    return sr_proposer_backups(backups->proposer, wanted, backups->config->name, timeout_ms);
+    return sr_proposer_backup(backups->proposer, wanted, backups->config->name, timeout_ms);
 }
 
 static enum sr_api_error erasure(void *arg, const Strongroom__ErasureChange *wanted)
@@ -109,7 +109,7 @@ static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *wan
                                     CHANGE_TIMEOUT_MS);
 }
 
-static void shipped(void *arg, const char *target, uint64_t sequence)
+static void on_full_backup(void *arg, const char *target, uint64_t sequence)
 {
     const struct sr_backups *backups = arg;
     (void)
@@ -132,7 +132,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .change = change,
                                 .erasure = erasure,
                                 .audit = audit,
-                                .shipped = shipped,
+                                .on_full_backup = on_full_backup,
                                 .arg = backups};
     struct sr_backup_scheduler_options scheduler = {
         .config = config->offsite,
@@ -224,7 +224,7 @@ void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus
     backups->consensus = consensus;
     /* Nothing is proposed before there is a catalogue, and that exists only once all members
      * support it. */
-    sr_proposer_set_level(backups->proposer, SR_FEATURE_LEVEL_OFFSITE);
+    sr_proposer_set_level(backups->proposer, SR_FEATURE_LEVEL_BACKUP);
     sr_proposer_start(backups->proposer, consensus);
     start_both(backups);
 }

@@ -35,12 +35,12 @@ struct sr_backup_env {
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */
     enum sr_api_error (*audit)(void *arg, const Strongroom__V1__AuditChange *change); /* likewise */
     /* Called when a full backup is in the catalogue; may block. NULL: not called. */
-    void (*shipped)(void *arg, const char *target, uint64_t sequence);
+    void (*on_full_backup)(void *arg, const char *target, uint64_t sequence);
     void *arg;
 };
 
 struct sr_backup_context {
-    const struct sr_config_offsite *config;
+    const struct sr_config_backup *config;
     const char *cluster_name;
     const char *member_name;
     uint64_t cluster_id;

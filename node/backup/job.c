@@ -61,7 +61,7 @@ static bool may_claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim 
     bool patient = rank == SR_RANK_LEADER && !atomic_load(&job->wanted);
     uint64_t patience_ns = patient ? timeout_ns(job) / 2 : 0;
     bool abandoned =
-        sr_backup_watch_look(&job->watch, claim, job_now_ns(job), timeout_ns(job) + patience_ns);
+        sr_backup_watch_check(&job->watch, claim, job_now_ns(job), timeout_ns(job) + patience_ns);
     if (claim == NULL) {
         return job->due_since_ns != 0 && job_now_ns(job) - job->due_since_ns >= patience_ns;
     }
@@ -98,7 +98,7 @@ static enum sr_api_error propose_claim(struct sr_backup_job *job,
 static bool claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim *before)
 {
     enum sr_api_error error = propose_claim(job, before);
-    if (error == SR_API_OFFSITE_FULL) {
+    if (error == SR_API_BACKUP_CATALOG_FULL) {
         job_back_off(job, SR_BACKUP_RECORD, sr_api_error_text(error));
         sr_backup_job_prune(job);
         return false;
@@ -119,22 +119,22 @@ static bool claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim *bef
 
 /* ---- A round ---- */
 
-static Strongroom__OffsiteRecord *record_of(const struct sr_backup_job *job)
+static Strongroom__OffsiteRecord *load_catalog(const struct sr_backup_job *job)
 {
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *record = NULL;
-    if (sr_store_backups_epoch(job->context->store) == 0 ||
-        sr_store_backups(job->context->store, &record, &err) != SR_OK) {
+    Strongroom__OffsiteRecord *catalog = NULL;
+    if (sr_store_catalog_epoch(job->context->store) == 0 ||
+        sr_store_catalog(job->context->store, &catalog, &err) != SR_OK) {
         return NULL;
     }
-    return record;
+    return catalog;
 }
 
 /* Our claim in the catalogue, or NULL. Free *ret in any case. */
 static const Strongroom__OffsiteClaim *held_claim(const struct sr_backup_job *job,
                                                   Strongroom__OffsiteRecord **ret)
 {
-    *ret = record_of(job);
+    *ret = load_catalog(job);
     const Strongroom__OffsiteClaim *held =
         *ret == NULL ? NULL : sr_backup_claim(*ret, job->config->name, job->kind);
     return holds(job, held) ? held : NULL;
@@ -144,46 +144,46 @@ static const Strongroom__OffsiteClaim *held_claim(const struct sr_backup_job *jo
 static bool settle_claimed(struct sr_backup_job *job)
 {
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *record = NULL;
-    const Strongroom__OffsiteClaim *held = held_claim(job, &record);
+    Strongroom__OffsiteRecord *catalog = NULL;
+    const Strongroom__OffsiteClaim *held = held_claim(job, &catalog);
     int status = SR_NOT_FOUND;
     if (held != NULL) {
         atomic_store(&job->lost, false);
         atomic_store(&job->claim_number, held->number);
-        status = job_settle(job, record, held, &err);
+        status = job_settle(job, catalog, held, &err);
     }
     if (held != NULL && status != SR_OK) {
         job_fail(job, held, &err);
     }
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
     return status == SR_OK;
 }
 
 static void back_up_claimed(struct sr_backup_job *job)
 {
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__OffsiteRecord *catalog = NULL;
     if (!settle_claimed(job)) {
         return;
     }
-    const Strongroom__OffsiteClaim *held = held_claim(job, &record);
+    const Strongroom__OffsiteClaim *held = held_claim(job, &catalog);
     if (held != NULL) {
-        job_run(job, record, held);
+        job_run(job, catalog, held);
     }
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }
 
-static void look_at_record(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+static void check_catalog(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_backup_context *context = job->context;
-    const Strongroom__OffsiteClaim *found = sr_backup_claim(record, job->config->name, job->kind);
+    const Strongroom__OffsiteClaim *found = sr_backup_claim(catalog, job->config->name, job->kind);
     enum sr_backup_rank rank = context->env.rank(context->env.arg);
     bool ours = holds(job, found);
-    bool due = job_is_due(job, record);
+    bool due = job_is_due(job, catalog);
     bool may = !ours && may_claim(job, found, rank);
     if (rank == SR_RANK_NONE) {
         return;
     }
-    job_look_after(job, record);
+    job_look_after(job, catalog);
     if (!due || job_now_ns(job) < job->not_before_ns) {
         return;
     }
@@ -194,15 +194,15 @@ static void look_at_record(struct sr_backup_job *job, const Strongroom__OffsiteR
 
 void sr_backup_job_step(struct sr_backup_job *job)
 {
-    if (job->kind == SR_ARCHIVE_CHANGES) {
+    if (job->kind == SR_ARCHIVE_INCREMENTAL) {
         sr_key_keeper_step(&job->keys);
     }
-    Strongroom__OffsiteRecord *record = record_of(job);
-    if (record == NULL) {
+    Strongroom__OffsiteRecord *catalog = load_catalog(job);
+    if (catalog == NULL) {
         return;
     }
-    look_at_record(job, record);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    check_catalog(job, catalog);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }
 
 /* Whether the backup makes progress. A job may hang in a system call that nothing can end, on a
@@ -234,7 +234,7 @@ static void leave_to_others(struct sr_backup_job *job)
 void sr_backup_job_renew(struct sr_backup_job *job)
 {
     unsigned long long number = atomic_load(&job->claim_number);
-    bool idle = sr_gauge_read(&job->metrics.shipping) == 0;
+    bool idle = sr_gauge_read(&job->metrics.in_progress) == 0;
     bool stuck = !gets_on(job, idle);
     /* A member that keeps its claim between backups, but may no longer make any, lets it expire. */
     if (number == 0 || (idle && job->context->env.rank(job->context->env.arg) == SR_RANK_NONE)) {
@@ -250,7 +250,7 @@ void sr_backup_job_renew(struct sr_backup_job *job)
     change.renew = &renew;
     renew.number = number;
     /* If the job has ended its claim meanwhile, the number has changed. */
-    if (job_propose(job, &change) == SR_API_OFFSITE_LOST &&
+    if (job_propose(job, &change) == SR_API_BACKUP_CLAIM_LOST &&
         atomic_compare_exchange_strong(&job->claim_number, &number, 0)) {
         atomic_store(&job->lost, true);
     }
@@ -258,18 +258,18 @@ void sr_backup_job_renew(struct sr_backup_job *job)
 
 /* ---- How far it is ---- */
 
-static uint64_t chain_end(const Strongroom__OffsiteRecord *record, const char *name,
+static uint64_t chain_end(const Strongroom__OffsiteRecord *catalog, const char *name,
                           enum sr_archive_kind kind)
 {
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, kind);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, kind);
     return chain == NULL ? 0 : chain->ended_ms;
 }
 
-static void measure_lag(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+static void measure_lag(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_backup_context *context = job->context;
     int64_t since = 0;
-    if (!job_since(job, record, &since)) {
+    if (!job_since(job, catalog, &since)) {
         sr_gauge_set(&job->metrics.lag_ms, -1);
         sr_gauge_set(&job->metrics.lag_revisions, -1);
         return;
@@ -279,20 +279,20 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__OffsiteReco
     uint64_t came_ms = sr_marks_time_after(context->marks, since);
     if (came_ms == 0 || !sr_marks_saw(context->marks, since)) {
         /* It was written before this node looked, but not before the last backup. */
-        uint64_t changes_ms = chain_end(record, job->config->name, SR_ARCHIVE_CHANGES);
+        uint64_t incremental_ms = chain_end(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
         came_ms =
-            changes_ms > 0 ? changes_ms : chain_end(record, job->config->name, SR_ARCHIVE_FULL);
+            incremental_ms > 0 ? incremental_ms : chain_end(catalog, job->config->name, SR_ARCHIVE_FULL);
     }
     sr_gauge_set(&job->metrics.lag_revisions, behind > 0 ? behind : 0);
     sr_gauge_set(&job->metrics.lag_ms,
                  behind > 0 && now_ms > came_ms ? (int64_t)(now_ms - came_ms) : 0);
 }
 
-void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     sr_gauge_set(&job->metrics.last_success_ms,
-                 (int64_t)chain_end(record, job->config->name, job->kind));
-    if (job->kind == SR_ARCHIVE_CHANGES) {
-        measure_lag(job, record);
+                 (int64_t)chain_end(catalog, job->config->name, job->kind));
+    if (job->kind == SR_ARCHIVE_INCREMENTAL) {
+        measure_lag(job, catalog);
     }
 }

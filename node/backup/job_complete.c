@@ -27,11 +27,11 @@ static bool is_hash(const struct sr_backup *backup, const ProtobufCBinaryData *h
 }
 
 static enum job_fate fate_in(const struct sr_backup_job *job, const struct sr_backup *backup,
-                             const Strongroom__OffsiteRecord *record)
+                             const Strongroom__OffsiteRecord *catalog)
 {
     const char *name = job->config->name;
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, job->kind);
-    const Strongroom__OffsiteEntry *entry = sr_backup_entry(record, name, backup->sequence);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, job->kind);
+    const Strongroom__OffsiteEntry *entry = sr_backup_entry(catalog, name, backup->sequence);
     if (job->kind == SR_ARCHIVE_FULL && entry != NULL && is_hash(backup, &entry->manifest_sha256)) {
         return JOB_ENTERED;
     }
@@ -46,20 +46,20 @@ static enum job_fate fate_in(const struct sr_backup_job *job, const struct sr_ba
 enum job_fate job_fate_of(const struct sr_backup_job *job, const struct sr_backup *backup)
 {
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *record = NULL;
-    if (sr_store_backups(job->context->store, &record, &err) != SR_OK) {
+    Strongroom__OffsiteRecord *catalog = NULL;
+    if (sr_store_catalog(job->context->store, &catalog, &err) != SR_OK) {
         return JOB_PASSED;
     }
-    enum job_fate fate = fate_in(job, backup, record);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    enum job_fate fate = fate_in(job, backup, catalog);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
     return fate;
 }
 
 static bool is_decided(enum sr_api_error error)
 {
-    return error == SR_API_OFFSITE_LOST || error == SR_API_OFFSITE_FULL ||
-           error == SR_API_OFFSITE_INVALID || error == SR_API_OFFSITE_UNKNOWN ||
-           error == SR_API_OFFSITE_LEVEL;
+    return error == SR_API_BACKUP_CLAIM_LOST || error == SR_API_BACKUP_CATALOG_FULL ||
+           error == SR_API_BACKUP_INVALID || error == SR_API_BACKUP_NO_CATALOG ||
+           error == SR_API_BACKUP_LEVEL;
 }
 
 static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
@@ -70,7 +70,7 @@ static ProtobufCBinaryData bytes_of(uint8_t *data, size_t size)
 int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
                  bool go_on, struct sr_err *err)
 {
-    sr_check(backup->is_put && backup->kind == job->kind);
+    sr_check(backup->is_uploaded && backup->kind == job->kind);
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     Strongroom__OffsiteComplete done = STRONGROOM__OFFSITE_COMPLETE__INIT;
     uint8_t keys[SR_KEY_ID_BYTES];

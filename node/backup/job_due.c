@@ -15,12 +15,12 @@ uint64_t job_now_ns(const struct sr_backup_job *job)
     return job->context->env.monotonic_ns(job->context->env.arg);
 }
 
-bool job_since(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+bool job_since(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                int64_t *ret_since)
 {
     const char *name = job->config->name;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, name, false);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
     if (newest == NULL) {
         return false;
     }
@@ -56,71 +56,71 @@ static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__Offs
  * People who only have the new keys could not restore those. Each member checks this once after its
  * start, and when another begins to use the new keys. So members whose configurations always differ
  * do not make full backups in turns. */
-static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                              const Strongroom__OffsiteEntry *newest)
 {
     const struct sr_backup_context *context = job->context;
     const char *name = job->config->name;
-    const Strongroom__OffsiteChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
-    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *full = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
+    const Strongroom__OffsiteChain *incremental = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
     if (!job->saw_keys && context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
         job->saw_keys = true;
         job->other_keys = has_our_keys(job, full) ? 0 : newest->sequence;
     }
     return newest->sequence <= job->other_keys ||
-           (changes != NULL && changes->keys_since > newest->revision &&
-            has_our_keys(job, changes));
+           (incremental != NULL && incremental->keys_since > newest->revision &&
+            has_our_keys(job, incremental));
 }
 
 /* Whether the newest full backup is missing, or incremental ones after it. In both cases those that
  * follow need a newer full one. */
-static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                            const Strongroom__OffsiteEntry *newest)
 {
-    const Strongroom__OffsiteChain *changes =
-        sr_backup_chain(record, job->config->name, SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *incremental =
+        sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
     return newest->missing_ms != 0 ||
-           (changes != NULL && changes->since_revision > newest->revision);
+           (incremental != NULL && incremental->since_revision > newest->revision);
 }
 
 /* A restore looks for entries of the audit log only behind a full backup that has some. */
-static bool lacks_audit(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+static bool lacks_audit(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     return sr_store_audit_span(job->context->store).head.number > 0 &&
-           sr_backup_chain(record, job->config->name, SR_ARCHIVE_FULL)->audit_until == 0;
+           sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_FULL)->audit_until == 0;
 }
 
-static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_backup_context *context = job->context;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, job->config->name, false);
+    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     uint64_t wall_ms = context->env.wall_ms(context->env.arg);
     bool patient = newest != NULL && is_due_by_patience(job, newest, wall_ms);
     return atomic_load(&job->wanted) || patient ||
            (newest != NULL &&
             (newest->revision <= atomic_load(&job->needed_beyond) ||
-             is_newest_lost(job, record, newest) || lacks_audit(job, record) ||
-             !sr_backup_can_open(record, newest) || /* a new one is signed with the current key, and
+             is_newest_lost(job, catalog, newest) || lacks_audit(job, catalog) ||
+             !sr_backup_can_open(catalog, newest) || /* a new one is signed with the current key, and
                                                      * names the others */
-             are_keys_changed(job, record, newest))) ||
+             are_keys_changed(job, catalog, newest))) ||
            sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->begun_ms, wall_ms);
 }
 
-static bool are_changes_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     int64_t since = 0;
     uint64_t every_ns = job->context->config->changes_every_ms * UINT64_C(1000000);
-    return job_since(job, record, &since) &&
+    return job_since(job, catalog, &since) &&
            (sr_store_revision(job->context->store) > since ||
             sr_store_audit_span(job->context->store).head.number >
-                sr_backup_audit_since(record, job->config->name, since)) &&
+                sr_backup_audit_since(catalog, job->config->name, since)) &&
            (job->last_look_ns == 0 || job_now_ns(job) - job->last_look_ns >= every_ns);
 }
 
-bool job_is_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+bool job_is_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     bool due =
-        job->kind == SR_ARCHIVE_FULL ? is_full_due(job, record) : are_changes_due(job, record);
+        job->kind == SR_ARCHIVE_FULL ? is_full_due(job, catalog) : is_incremental_due(job, catalog);
     if (!due) {
         job->due_since_ns = 0;
     } else if (job->due_since_ns == 0) {

@@ -149,8 +149,8 @@ static void tidy(struct sr_backup_job *job, uint64_t place)
 static void note_success(struct sr_backup_job *job, const struct sr_backup *backup)
 {
     uint64_t duration_ms = backup->ended_ms - backup->begun_ms;
-    sr_count(&job->metrics.shipped, 1);
-    sr_count(&job->metrics.shipped_bytes, backup->info.bytes);
+    sr_count(&job->metrics.completed, 1);
+    sr_count(&job->metrics.uploaded_bytes, backup->info.bytes);
     sr_gauge_set(&job->metrics.last_bytes, (int64_t)backup->info.bytes);
     sr_gauge_set(&job->metrics.last_duration_ms, (int64_t)duration_ms);
     job->failures_in_row = 0;
@@ -169,7 +169,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
     const struct sr_backup_context *context = job->context;
     struct sr_err err = {0};
     bool go_on =
-        job->kind == SR_ARCHIVE_CHANGES && context->env.rank(context->env.arg) == SR_RANK_FOLLOWER;
+        job->kind == SR_ARCHIVE_INCREMENTAL && context->env.rank(context->env.arg) == SR_RANK_FOLLOWER;
     int status = job_complete(job, backup, number, go_on, &err);
     if (status == SR_OK) {
         if (!go_on) {
@@ -191,7 +191,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
 static bool is_compacted(const struct sr_backup_job *job, const struct sr_backup *backup,
                          int status)
 {
-    return job->kind == SR_ARCHIVE_CHANGES && status == SR_REFUSED && !backup->blames_put;
+    return job->kind == SR_ARCHIVE_INCREMENTAL && status == SR_REFUSED && !backup->is_target_error;
 }
 
 /* The backup failed before it was in the catalogue. */
@@ -206,9 +206,9 @@ static void give_up(struct sr_backup_job *job, const struct sr_backup *backup, u
         atomic_store(&job->full->needed_beyond, backup->since);
         fail_backup(job, backup, number, SR_BACKUP_COMPACTED, err);
     } else {
-        fail_backup(job, backup, number, backup->blames_put ? reason_of(status) : SR_BACKUP_STORE,
+        fail_backup(job, backup, number, backup->is_target_error ? reason_of(status) : SR_BACKUP_STORE,
                     err);
-        if (status == SR_NO_SPACE && backup->blames_put && job->kind == SR_ARCHIVE_FULL) {
+        if (status == SR_NO_SPACE && backup->is_target_error && job->kind == SR_ARCHIVE_FULL) {
             tidy(job, backup->place);
         }
     }
@@ -216,7 +216,7 @@ static void give_up(struct sr_backup_job *job, const struct sr_backup *backup, u
 
 static bool has_nothing(const struct sr_backup_job *job, const struct sr_backup *backup, int status)
 {
-    return job->kind == SR_ARCHIVE_CHANGES && !backup->blames_put &&
+    return job->kind == SR_ARCHIVE_INCREMENTAL && !backup->is_target_error &&
            (status == SR_NOT_FOUND || status == SR_INVALID); /* not flushed yet */
 }
 
@@ -229,14 +229,14 @@ static bool begins_anew(struct sr_backup_job *job, struct sr_backup *backup, int
         return false;
     }
     atomic_store(&job->compacted, true);
-    return job_since(job, backup->record, &backup->since) && backup->since > refused;
+    return job_since(job, backup->catalog, &backup->since) && backup->since > refused;
 }
 
 static int make_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
     struct sr_err err = {0};
     int status = probe(job, &err);
-    backup->blames_put = status != SR_OK;
+    backup->is_target_error = status != SR_OK;
     if (status == SR_OK) {
         status = sr_backup_make(backup, &err);
     }
@@ -265,7 +265,7 @@ static int make_wanted_backup(struct sr_backup_job *job, struct sr_backup *backu
     return status;
 }
 
-void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
              const Strongroom__OffsiteClaim *claim)
 {
     sr_check(claim->kind == job->kind);
@@ -275,30 +275,30 @@ void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
         .config = job->config,
         .target = job->target,
         .keys = &job->keys,
-        .record = record,
+        .catalog = catalog,
         .kind = job->kind,
         .sequence = claim->sequence,
-        .place = sr_backup_place(record, job->config->name, context->cluster_id),
+        .place = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
         .lost = &job->lost,
-        .put = &job->metrics.put_bytes,
+        .progress_bytes = &job->metrics.progress_bytes,
     };
     job->last_look_ns = context->env.monotonic_ns(context->env.arg);
-    if (job->kind == SR_ARCHIVE_CHANGES && !job_since(job, record, &backup.since)) {
+    if (job->kind == SR_ARCHIVE_INCREMENTAL && !job_since(job, catalog, &backup.since)) {
         return;
     }
     if (claim->sequence == job->spent_sequence) {
         give_back(job, claim->number, "what it shipped failed, and the claim was not given back");
         return;
     }
-    atomic_store(&job->metrics.put_bytes, 0);
-    sr_gauge_set(&job->metrics.shipping, 1);
+    atomic_store(&job->metrics.progress_bytes, 0);
+    sr_gauge_set(&job->metrics.in_progress, 1);
     int status = job->kind == SR_ARCHIVE_FULL ? make_wanted_backup(job, &backup, claim->number)
                                               : make_backup(job, &backup, claim->number);
-    sr_gauge_set(&job->metrics.shipping, 0);
+    sr_gauge_set(&job->metrics.in_progress, 0);
     if (job->kind == SR_ARCHIVE_FULL && status == SR_OK) {
         tidy(job, backup.place);
-        if (context->env.shipped != NULL) {
-            context->env.shipped(context->env.arg, job->config->name, backup.sequence);
+        if (context->env.on_full_backup != NULL) {
+            context->env.on_full_backup(context->env.arg, job->config->name, backup.sequence);
         }
     }
 }

@@ -55,13 +55,13 @@ enum sr_restore_test_reason {
 const char *sr_restore_test_reason_text(enum sr_restore_test_reason reason);
 
 struct sr_backup_job_metrics {
-    struct sr_counter shipped; /* by this node */
-    struct sr_counter shipped_bytes;
+    struct sr_counter completed; /* by this node */
+    struct sr_counter uploaded_bytes;
     struct sr_counter failed[SR_BACKUP_JOB_REASON_COUNT];
     struct sr_counter took_over; /* claims of members that stopped renewing them */
     struct sr_counter missed;    /* times that this node did not find a backup */
     struct sr_counter pruned;    /* archives removed */
-    struct sr_gauge shipping;    /* 1: now */
+    struct sr_gauge in_progress;    /* 1: now */
     struct sr_gauge last_bytes;  /* of the last backup by this node */
     struct sr_gauge last_duration_ms;
     /* From the backup catalogue, so the same on all nodes. */
@@ -69,7 +69,7 @@ struct sr_backup_job_metrics {
     struct sr_gauge lag_ms;          /* incremental: age of the oldest change that is not backed up;
                                       * -1: there is no full backup yet */
     struct sr_gauge lag_revisions;   /* likewise */
-    atomic_ullong put_bytes;         /* of the backup that is running */
+    atomic_ullong progress_bytes;         /* of the backup that is running */
 };
 
 struct sr_restore_test_metrics {

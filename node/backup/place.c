@@ -13,7 +13,7 @@
 /* ---- One ---- */
 
 int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts,
-                   const Strongroom__OffsiteRecord *record, const char *target_name,
+                   const Strongroom__OffsiteRecord *catalog, const char *target_name,
                    enum sr_owner *ret, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -29,7 +29,7 @@ int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts
     *ret = status == SR_NOT_FOUND ? SR_OWNER_NOBODY : SR_OWNER_OTHERS;
     if (status == SR_OK &&
         sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
-        sr_backup_has_signed(record, manifest->public_key)) {
+        sr_backup_is_own_signer(catalog, manifest->public_key)) {
         *ret = SR_OWNER_US;
     }
     sr_manifest_free(manifest);
@@ -57,7 +57,7 @@ static int take_head(void *arg, const void *data, size_t size, struct sr_err *er
 }
 
 bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__OffsiteRecord *record)
+                           const Strongroom__OffsiteRecord *catalog)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_err ignored = {0};
@@ -65,23 +65,23 @@ bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_part
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_ARCHIVE, name);
     int status = sr_target_get(target, name, 0, sizeof(head.data), take_head, &head, &ignored);
-    return status == SR_OK && sr_backup_has_sealed(record, (struct sr_bytes){head.data, head.size});
+    return status == SR_OK && sr_backup_has_sealed(catalog, (struct sr_bytes){head.data, head.size});
 }
 
 /* ---- The result of a restore test ---- */
 
-#define PROVERS_MAX (1 + SR_BACKUP_FORMER_MAX + SR_RECOVERY_KEYS_MAX)
+#define PROVERS_MAX (1 + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
 
 /* Who may sign results: the cluster, with its current and former keys, and machines with one of its
  * recovery keys. */
-static size_t list_provers(const Strongroom__OffsiteRecord *record,
+static size_t list_provers(const Strongroom__OffsiteRecord *catalog,
                            const struct sr_backup_context *context,
                            uint8_t keys[PROVERS_MAX][SR_SIGNING_BYTES])
 {
     size_t count = 0;
-    memcpy(keys[count++], record->public_key.data, SR_SIGNING_BYTES);
-    for (size_t i = 0; i < record->n_former; i++) {
-        memcpy(keys[count++], record->former[i]->public_key.data, SR_SIGNING_BYTES);
+    memcpy(keys[count++], catalog->public_key.data, SR_SIGNING_BYTES);
+    for (size_t i = 0; i < catalog->n_former; i++) {
+        memcpy(keys[count++], catalog->former[i]->public_key.data, SR_SIGNING_BYTES);
     }
     for (size_t i = 0; i < context->recovery_count; i++) {
         memcpy(keys[count++], context->recovery[i].proof, SR_SIGNING_BYTES);
@@ -90,7 +90,7 @@ static size_t list_provers(const Strongroom__OffsiteRecord *record,
 }
 
 bool sr_place_is_our_proof(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__OffsiteRecord *record,
+                           const Strongroom__OffsiteRecord *catalog,
                            const struct sr_backup_context *context)
 {
     uint8_t keys[PROVERS_MAX][SR_SIGNING_BYTES];
@@ -99,7 +99,7 @@ bool sr_place_is_our_proof(struct sr_target *target, const struct sr_object_part
     struct sr_err ignored = {0};
     uint8_t *data = NULL;
     size_t size = 0;
-    size_t count = list_provers(record, context, keys);
+    size_t count = list_provers(catalog, context, keys);
     sr_proof_name(parts->cluster_id, parts->sequence, name);
     bool is =
         sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) == SR_OK &&
@@ -138,20 +138,20 @@ static int take_object(void *arg, const struct sr_target_object *object, struct 
 }
 
 /* Whether the newest changes at @place are somebody else's. They may outlive their full backups. */
-static int look_at_changes(struct sr_target *target, uint64_t place,
-                           const Strongroom__OffsiteRecord *record, bool *ret_others,
+static int check_incremental_owner(struct sr_target *target, uint64_t place,
+                           const Strongroom__OffsiteRecord *catalog, bool *ret_others,
                            struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_place_found found = {0};
     struct looking *looking = sr_zalloc(sizeof(*looking));
     looking->found = &found;
-    sr_object_prefix(place, SR_ARCHIVE_CHANGES, prefix);
+    sr_object_prefix(place, SR_ARCHIVE_INCREMENTAL, prefix);
     int status = sr_target_list(target, prefix, take_object, looking, err);
     if (status == SR_OK && looking->count > 0) {
         enum sr_owner owner = SR_OWNER_NOBODY;
         status = sr_place_whose(target, &looking->list[(looking->count - 1) % LOOKED_AT_MAX],
-                                record, NULL, &owner, err);
+                                catalog, NULL, &owner, err);
         *ret_others = owner == SR_OWNER_OTHERS;
     }
     sr_free(looking);
@@ -161,7 +161,7 @@ static int look_at_changes(struct sr_target *target, uint64_t place,
 /* Full backups are checked. The incremental ones belong to the same owner, and are looked at when
  * there is no full one. */
 int sr_place_look(struct sr_target *target, uint64_t place, enum sr_archive_kind kind,
-                  const Strongroom__OffsiteRecord *record, struct sr_place_found *ret,
+                  const Strongroom__OffsiteRecord *catalog, struct sr_place_found *ret,
                   struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
@@ -174,15 +174,15 @@ int sr_place_look(struct sr_target *target, uint64_t place, enum sr_archive_kind
     for (size_t i = 0; status == SR_OK && kind == SR_ARCHIVE_FULL && !ret->others && i < count;
          i++) {
         enum sr_owner owner = SR_OWNER_NOBODY;
-        status = sr_place_whose(target, &looking->list[i], record, NULL, &owner, err);
+        status = sr_place_whose(target, &looking->list[i], catalog, NULL, &owner, err);
         ret->others = owner == SR_OWNER_OTHERS;
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
         /* Somebody has begun to make backups here, perhaps just now. */
-        ret->others = !sr_place_sealed_by_us(target, &looking->last, record);
+        ret->others = !sr_place_sealed_by_us(target, &looking->last, catalog);
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && ret->highest == 0) {
-        status = look_at_changes(target, place, record, &ret->others, err);
+        status = check_incremental_owner(target, place, catalog, &ret->others, err);
     }
     sr_free(looking);
     return status;

@@ -28,16 +28,16 @@ enum sr_owner {
 /* Find out who signed the manifest of @parts. If we signed it for another target than @target_name
  * (NULL: any), it counts as somebody else's. Any status but SR_OK comes from the target. */
 int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts,
-                   const Strongroom__OffsiteRecord *record, const char *target_name,
+                   const Strongroom__OffsiteRecord *catalog, const char *target_name,
                    enum sr_owner *ret, struct sr_err *err);
 /* Whether the archive of @parts, which has no manifest, is encrypted with this cluster's key. */
 bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__OffsiteRecord *record);
+                           const Strongroom__OffsiteRecord *catalog);
 
 /* Whether there is a result of a restore test for the full backup of @parts, signed by this cluster
  * or with one of its recovery keys. */
 bool sr_place_is_our_proof(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__OffsiteRecord *record,
+                           const Strongroom__OffsiteRecord *catalog,
                            const struct sr_backup_context *context);
 
 /* What is already there, where a chain would begin. */
@@ -46,7 +46,7 @@ struct sr_place_found {
     bool others;      /* some of it belongs to somebody else */
 };
 int sr_place_look(struct sr_target *target, uint64_t place, enum sr_archive_kind kind,
-                  const Strongroom__OffsiteRecord *record, struct sr_place_found *ret,
+                  const Strongroom__OffsiteRecord *catalog, struct sr_place_found *ret,
                   struct sr_err *err);
 
 #endif

@@ -17,12 +17,12 @@
 #define EVERY 10
 
 struct seen {
-    const Strongroom__OffsiteRecord *record;
+    const Strongroom__OffsiteRecord *catalog;
     const char *target;
     unsigned *types; /* for each entry of the record: which of its objects exist, as bits */
 };
 
-static int each_snapshot(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int each_full(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct seen *seen = arg;
     struct sr_object_parts parts;
@@ -30,8 +30,8 @@ static int each_snapshot(void *arg, const struct sr_target_object *object, struc
     if (!sr_object_parse(object->name, &parts)) {
         return SR_OK;
     }
-    for (size_t i = 0; i < seen->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = seen->record->entry[i];
+    for (size_t i = 0; i < seen->catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = seen->catalog->entry[i];
         if (entry->sequence == parts.sequence && entry->revision == parts.revision &&
             strcmp(entry->target, seen->target) == 0) {
             seen->types[i] |= 1u << parts.type;
@@ -40,7 +40,7 @@ static int each_snapshot(void *arg, const struct sr_target_object *object, struc
     return SR_OK;
 }
 
-static void tell_missing(struct sr_backup_job *job, uint64_t sequence, int64_t changes_until,
+static void tell_missing(struct sr_backup_job *job, uint64_t sequence, int64_t incremental_until,
                          bool missing)
 {
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
@@ -49,13 +49,13 @@ static void tell_missing(struct sr_backup_job *job, uint64_t sequence, int64_t c
     change.missing = &said;
     said.target = job->config->name;
     said.sequence = sequence;
-    said.changes_until = changes_until;
+    said.changes_until = incremental_until;
     said.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
     sr_count(&job->metrics.missed, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "offsite",
            missing ? "what was shipped is not there any more" : "what was missing is there again",
            "target=%s kind=%c sequence=%" PRIu64 " revision=%" PRId64, job->config->name, job->kind,
-           sequence, changes_until);
+           sequence, incremental_until);
     if (job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
         (void)job_propose(job, &change); /* if this fails, the next look tries again */
     } else if (missing && job->kind == SR_ARCHIVE_FULL && sequence > job->missed_sequence) {
@@ -64,19 +64,19 @@ static void tell_missing(struct sr_backup_job *job, uint64_t sequence, int64_t c
     }
 }
 
-static void look_at_snapshots(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+static void check_full_backups(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                               uint64_t place)
 {
     static const unsigned both = 1u << SR_OBJECT_ARCHIVE | 1u << SR_OBJECT_MANIFEST;
-    struct seen seen = {.record = record,
+    struct seen seen = {.catalog = catalog,
                         .target = job->config->name,
-                        .types = sr_calloc(record->n_entry + 1, sizeof(*seen.types))};
+                        .types = sr_calloc(catalog->n_entry + 1, sizeof(*seen.types))};
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_prefix(place, SR_ARCHIVE_FULL, prefix);
-    int status = sr_target_list(job->target, prefix, each_snapshot, &seen, &err);
-    for (size_t i = 0; status == SR_OK && i < record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = record->entry[i];
+    int status = sr_target_list(job->target, prefix, each_full, &seen, &err);
+    for (size_t i = 0; status == SR_OK && i < catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
         bool missing = seen.types[i] != both;
         if (strcmp(entry->target, seen.target) == 0 && missing != (entry->missing_ms != 0)) {
             tell_missing(job, entry->sequence, 0, missing);
@@ -85,7 +85,7 @@ static void look_at_snapshots(struct sr_backup_job *job, const Strongroom__Offsi
     sr_free(seen.types);
 }
 
-static bool are_changes_gone(const struct sr_backup_job *job, uint64_t place, uint64_t sequence,
+static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t place, uint64_t sequence,
                              int64_t revision)
 {
     static const enum sr_object_type types[] = {SR_OBJECT_MANIFEST, SR_OBJECT_ARCHIVE};
@@ -94,7 +94,7 @@ static bool are_changes_gone(const struct sr_backup_job *job, uint64_t place, ui
         struct sr_target_object object;
         struct sr_err err = {0};
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(place, SR_ARCHIVE_CHANGES, sequence, revision, types[i], name);
+        sr_object_name(place, SR_ARCHIVE_INCREMENTAL, sequence, revision, types[i], name);
         missing = sr_target_head(job->target, name, &object, &err) == SR_NOT_FOUND &&
                   sr_target_probe(job->target, false, &err) == SR_OK;
     }
@@ -104,36 +104,36 @@ static bool are_changes_gone(const struct sr_backup_job *job, uint64_t place, ui
 /* Check the last incremental backup, because the next one builds on it. Where much is written, that
  * one is younger than any deletion. So check also the one that was the last at the look before, if
  * the newest state still needs it. */
-static void look_at_changes(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+static void check_incrementals(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                             const Strongroom__OffsiteChain *chain, uint64_t place)
 {
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, job->config->name, false);
+    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     bool is_needed = newest != NULL && job->looked_revision > newest->revision &&
                      job->looked_revision > chain->since_revision &&
                      job->looked_revision < chain->until_revision;
     if (chain->since_revision != chain->until_revision &&
-        (are_changes_gone(job, place, chain->last_sequence, chain->until_revision) ||
-         (is_needed && are_changes_gone(job, place, job->looked_sequence, job->looked_revision)))) {
+        (is_incremental_missing(job, place, chain->last_sequence, chain->until_revision) ||
+         (is_needed && is_incremental_missing(job, place, job->looked_sequence, job->looked_revision)))) {
         tell_missing(job, 0, chain->until_revision, true);
     }
     job->looked_sequence = chain->last_sequence;
     job->looked_revision = chain->until_revision;
 }
 
-void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *record)
+void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_backup_context *context = job->context;
     uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
     uint64_t every_ns = EVERY * context->config->claim_timeout_ms * UINT64_C(1000000);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, job->config->name, job->kind);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);
     if (chain == NULL || chain->last_sequence == 0 || now_ns - job->looked_ns < every_ns) {
         return;
     }
-    uint64_t place = sr_backup_place(record, job->config->name, context->cluster_id);
+    uint64_t place = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id);
     job->looked_ns = now_ns;
     if (job->kind == SR_ARCHIVE_FULL) {
-        look_at_snapshots(job, record, place);
+        check_full_backups(job, catalog, place);
     } else {
-        look_at_changes(job, record, chain, place);
+        check_incrementals(job, catalog, chain, place);
     }
 }

@@ -84,8 +84,8 @@ static void mark_missing(struct prune *prune)
 static void list_entries(struct prune *prune)
 {
     const char *target = prune->job->config->name;
-    for (size_t i = 0; i < prune->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = prune->record->entry[i];
+    for (size_t i = 0; i < prune->catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = prune->catalog->entry[i];
         if (strcmp(entry->target, target) == 0) {
             prune->list[prune->count++] = (struct sr_retained){
                 .sequence = entry->sequence,
@@ -114,8 +114,8 @@ static bool is_locked(const struct prune *prune, const struct sr_target_object *
 static uint64_t before_chain(const struct prune *prune, enum sr_archive_kind kind)
 {
     const Strongroom__OffsiteChain *chain =
-        sr_backup_chain(prune->record, prune->job->config->name, kind);
-    uint64_t forgotten = prune->record->forgotten_sequence;
+        sr_backup_chain(prune->catalog, prune->job->config->name, kind);
+    uint64_t forgotten = prune->catalog->forgotten_sequence;
     if (chain == NULL) {
         return UINT64_MAX;
     }
@@ -131,13 +131,13 @@ static int each_stray(void *arg, const struct sr_target_object *object, struct s
     struct batch *batch = arg;
     const struct prune *prune = batch->prune;
     const char *target = prune->job->config->name;
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(prune->record, target, SR_ARCHIVE_FULL);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(prune->catalog, target, SR_ARCHIVE_FULL);
     struct sr_object_parts parts;
     bool is_stray = chain != NULL && sr_object_parse(object->name, &parts) &&
                     parts.kind == SR_ARCHIVE_FULL &&
                     parts.sequence > before_chain(prune, SR_ARCHIVE_FULL) &&
                     parts.sequence < chain->last_sequence &&
-                    sr_backup_entry(prune->record, target, parts.sequence) == NULL;
+                    sr_backup_entry(prune->catalog, target, parts.sequence) == NULL;
     return is_stray && !is_locked(prune, object) ? prune_add_to_batch(batch, &parts) : SR_OK;
 }
 
@@ -153,65 +153,65 @@ static bool is_old(const struct prune *prune, const struct sr_target_object *obj
 /* Incremental backups are listed from the oldest on, and the first one to keep ends the listing.
  * Among them may be backups that were made under another name of the target, with sequences and
  * revisions of their own. */
-static int each_change(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int each_incremental(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     (void)err;
     struct prune *prune = arg;
     const Strongroom__OffsiteChain *chain =
-        sr_backup_chain(prune->record, prune->job->config->name, SR_ARCHIVE_CHANGES);
+        sr_backup_chain(prune->catalog, prune->job->config->name, SR_ARCHIVE_INCREMENTAL);
     struct sr_object_parts parts;
-    if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_CHANGES) {
+    if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_INCREMENTAL) {
         return SR_OK;
     }
-    if (chain != NULL && parts.sequence <= before_chain(prune, SR_ARCHIVE_CHANGES)) {
+    if (chain != NULL && parts.sequence <= before_chain(prune, SR_ARCHIVE_INCREMENTAL)) {
         return SR_OK;
     }
-    if (parts.revision < prune->changes_revision) {
+    if (parts.revision < prune->incremental_revision) {
         return SR_OK; /* not ours: our revisions ascend */
     }
     if (chain == NULL || parts.sequence >= chain->last_sequence ||
-        parts.revision > prune->changes_until || !is_old(prune, object)) {
-        if (prune->changes_before > parts.sequence) { /* its other object was counted */
-            prune->changes_before = parts.sequence;
+        parts.revision > prune->incremental_until || !is_old(prune, object)) {
+        if (prune->incremental_before > parts.sequence) { /* its other object was counted */
+            prune->incremental_before = parts.sequence;
         }
         return SR_LIMIT;
     }
-    prune->changes_before = parts.sequence + 1;
-    prune->changes_revision = parts.revision;
+    prune->incremental_before = parts.sequence + 1;
+    prune->incremental_revision = parts.revision;
     /* Older ones are already out of the catalogue: a process was killed before it had removed
      * them. */
     if (parts.type == SR_OBJECT_ARCHIVE && parts.sequence >= chain->oldest_sequence) {
-        prune->changes_objects++;
-        prune->changes_bytes += object->size;
+        prune->incremental_objects++;
+        prune->incremental_bytes += object->size;
     }
     return SR_OK;
 }
 
-static int each_old_change(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int each_expired_incremental(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     (void)err;
     struct batch *batch = arg;
     struct sr_object_parts parts;
-    if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_CHANGES) {
+    if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_INCREMENTAL) {
         return SR_OK;
     }
-    if (parts.sequence <= before_chain(batch->prune, SR_ARCHIVE_CHANGES)) {
+    if (parts.sequence <= before_chain(batch->prune, SR_ARCHIVE_INCREMENTAL)) {
         return SR_OK;
     }
-    return parts.sequence < batch->prune->changes_before ? prune_add_to_batch(batch, &parts)
+    return parts.sequence < batch->prune->incremental_before ? prune_add_to_batch(batch, &parts)
                                                          : SR_LIMIT;
 }
 
-static void find_changes(struct prune *prune)
+static void find_incrementals(struct prune *prune)
 {
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    prune->changes_until =
-        sr_retention_changes(prune->job->context->config, prune->list, prune->count, prune->now_ms);
+    prune->incremental_until =
+        sr_retention_incremental_bound(prune->job->context->config, prune->list, prune->count, prune->now_ms);
     /* Those at the revision of a full backup may have later entries of the audit log. */
-    prune->changes_until -= sr_store_audit_epoch(prune->job->context->store) > 0;
-    sr_object_prefix(prune->place, SR_ARCHIVE_CHANGES, prefix);
-    (void)sr_target_list(prune->job->target, prefix, each_change, prune, &err);
+    prune->incremental_until -= sr_store_audit_epoch(prune->job->context->store) > 0;
+    sr_object_prefix(prune->place, SR_ARCHIVE_INCREMENTAL, prefix);
+    (void)sr_target_list(prune->job->target, prefix, each_incremental, prune, &err);
 }
 
 /* ---- Both ---- */
@@ -241,11 +241,11 @@ static bool announce(const struct prune *prune)
             sequences[gone.n_sequence++] = prune->list[i].sequence;
         }
     }
-    gone.changes_before = prune->changes_before;
-    gone.changes_objects = prune->changes_objects;
-    gone.changes_bytes = prune->changes_bytes;
+    gone.changes_before = prune->incremental_before;
+    gone.changes_objects = prune->incremental_objects;
+    gone.changes_bytes = prune->incremental_bytes;
     gone.changes_until =
-        job_acts_at(prune->job, SR_FEATURE_LEVEL_TRUST) ? prune->changes_revision : 0;
+        job_acts_at(prune->job, SR_FEATURE_LEVEL_TRUST) ? prune->incremental_revision : 0;
     bool any = gone.n_sequence > 0 || gone.changes_before > 0;
     enum sr_api_error error = any ? job_propose(prune->job, &change) : SR_API_NONE;
     if (error != SR_API_NONE) {
@@ -265,7 +265,7 @@ static void prune_all(struct prune *prune)
     mark_missing(prune);
     (void)sr_retention_decide(prune->job->context->config, prune->list, prune->count,
                               prune->now_ms);
-    find_changes(prune);
+    find_incrementals(prune);
     prune_remove_listed(prune, SR_ARCHIVE_FULL, each_stray);
     if (!announce(prune)) {
         return;
@@ -279,8 +279,8 @@ static void prune_all(struct prune *prune)
             prune_remove_backup(prune, &parts);
         }
     }
-    if (prune->changes_before > 0) {
-        prune_remove_listed(prune, SR_ARCHIVE_CHANGES, each_old_change);
+    if (prune->incremental_before > 0) {
+        prune_remove_listed(prune, SR_ARCHIVE_INCREMENTAL, each_expired_incremental);
     }
 }
 
@@ -288,17 +288,17 @@ void sr_backup_job_prune(struct sr_backup_job *job)
 {
     const struct sr_backup_context *context = job->context;
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *record = NULL;
-    if (sr_store_backups(context->store, &record, &err) != SR_OK) {
+    Strongroom__OffsiteRecord *catalog = NULL;
+    if (sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
     struct sr_time_range now = sr_checked_clock(context->env.wall_ms(context->env.arg));
     struct prune prune = {.job = job,
-                          .record = record,
-                          .place = sr_backup_place(record, job->config->name, context->cluster_id),
+                          .catalog = catalog,
+                          .place = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
                           .now_ms = now.earliest_ms};
-    prune.list = sr_zalloc((record->n_entry + 1) * sizeof(*prune.list));
+    prune.list = sr_zalloc((catalog->n_entry + 1) * sizeof(*prune.list));
     prune_all(&prune);
     sr_free(prune.list);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }

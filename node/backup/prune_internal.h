@@ -13,18 +13,18 @@
 
 struct prune {
     struct sr_backup_job *job;
-    const Strongroom__OffsiteRecord *record;
+    const Strongroom__OffsiteRecord *catalog;
     uint64_t place;  /* the cluster id in the names there */
     uint64_t now_ms; /* see mark_missing() */
     bool is_refused; /* a lock or a permission stopped us; the rest is younger */
     struct sr_retained *list;
     size_t count;
     /* The incremental backups to remove. */
-    int64_t changes_until;
-    int64_t changes_revision; /* of the last one to remove */
-    uint64_t changes_before;  /* sequence; 0: none */
-    uint64_t changes_objects;
-    uint64_t changes_bytes;
+    int64_t incremental_until;
+    int64_t incremental_revision; /* of the last one to remove */
+    uint64_t incremental_before;  /* sequence; 0: none */
+    uint64_t incremental_objects;
+    uint64_t incremental_bytes;
 };
 
 struct batch {

@@ -33,10 +33,10 @@ static bool is_ours(const struct prune *prune, const struct sr_object_parts *par
     enum sr_owner owner = SR_OWNER_OTHERS;
     struct sr_err ignored = {0};
     int status =
-        sr_place_whose(job->target, parts, prune->record, job->config->name, &owner, &ignored);
+        sr_place_whose(job->target, parts, prune->catalog, job->config->name, &owner, &ignored);
     return status == SR_OK &&
            (owner == SR_OWNER_US ||
-            (owner == SR_OWNER_NOBODY && sr_place_sealed_by_us(job->target, parts, prune->record)));
+            (owner == SR_OWNER_NOBODY && sr_place_sealed_by_us(job->target, parts, prune->catalog)));
 }
 
 void prune_remove_backup(struct prune *prune, const struct sr_object_parts *parts)
@@ -47,7 +47,7 @@ void prune_remove_backup(struct prune *prune, const struct sr_object_parts *part
     }
     sr_proof_name(parts->cluster_id, parts->sequence, name);
     if (parts->kind == SR_ARCHIVE_FULL &&
-        sr_place_is_our_proof(prune->job->target, parts, prune->record, prune->job->context) &&
+        sr_place_is_our_proof(prune->job->target, parts, prune->catalog, prune->job->context) &&
         !remove_object(prune, name)) {
         return;
     }

@@ -35,18 +35,18 @@ static uint64_t period_start(enum period period, uint64_t time_ms, unsigned coun
 }
 
 /* The longest time between two full backups. */
-static uint64_t interval_ms(const struct sr_config_offsite *config)
+static uint64_t interval_ms(const struct sr_config_backup *config)
 {
     return config->every_ms > 0 ? config->every_ms : DAY_MS;
 }
 
 /* Until when a restore to a point in time can need what was written at @time_ms. */
-static uint64_t window_end(const struct sr_config_offsite *config, uint64_t time_ms)
+static uint64_t window_end(const struct sr_config_backup *config, uint64_t time_ms)
 {
     return time_ms + config->retention.changes_days * DAY_MS + 2 * interval_ms(config);
 }
 
-static const struct sr_config_target *find_target(const struct sr_config_offsite *config,
+static const struct sr_config_target *find_target(const struct sr_config_backup *config,
                                                   const char *name)
 {
     for (unsigned i = 0; config != NULL && i < config->targets_count; i++) {
@@ -58,7 +58,7 @@ static const struct sr_config_target *find_target(const struct sr_config_offsite
 }
 
 /* @successor_ms: the date of the next tested backup at the target; 0: there is none. */
-static uint64_t expiry(const struct sr_config_offsite *config,
+static uint64_t expiry(const struct sr_config_backup *config,
                        const Strongroom__OffsiteEntry *entry, uint64_t successor_ms)
 {
     const unsigned counts[PERIODS] = {config->retention.daily, config->retention.monthly,
@@ -97,7 +97,7 @@ static void add(struct sr_readable_backups *readable, Strongroom__V1__ReadableBa
 
 /* Locked backups can outlive their catalog entries, so the lock period counts even without any. */
 static void add_incremental(struct sr_readable_backups *readable,
-                            const struct sr_config_offsite *config,
+                            const struct sr_config_backup *config,
                             const Strongroom__OffsiteChain *chain,
                             const Strongroom__LegacyErasure *erasure, uint64_t now_ms)
 {
@@ -114,7 +114,7 @@ static void add_incremental(struct sr_readable_backups *readable,
     }
 }
 
-struct sr_readable_backups *sr_readable_backups(const struct sr_config_offsite *config,
+struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
                                                 const Strongroom__OffsiteRecord *catalog,
                                                 const Strongroom__LegacyErasure *erasure,
                                                 uint64_t now_ms)

@@ -25,8 +25,8 @@
 
 static bool is_decided(enum sr_api_error error)
 {
-    return error == SR_API_OFFSITE_NOT_FOUND || error == SR_API_OFFSITE_INVALID ||
-           error == SR_API_OFFSITE_UNKNOWN || error == SR_API_OFFSITE_LEVEL ||
+    return error == SR_API_BACKUP_NOT_FOUND || error == SR_API_BACKUP_INVALID ||
+           error == SR_API_BACKUP_NO_CATALOG || error == SR_API_BACKUP_LEVEL ||
            error == SR_API_STOPPED;
 }
 
@@ -97,7 +97,7 @@ static bool enter_result(struct restore_test_job *job, const Strongroom__Offsite
     return true;
 }
 
-bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
+bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__OffsiteEntry *entry)
 {
     const struct sr_restore_tests *tests = job->tests;
@@ -117,7 +117,7 @@ bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRe
     if (status != SR_OK) {
         /* A result from before a member was removed has an old key, which that member knows. It was
          * published at that time. */
-        bool is_old = !sr_backup_can_open(record, entry);
+        bool is_old = !sr_backup_can_open(catalog, entry);
         sr_log(is_old ? SR_LOG_DEBUG : SR_LOG_WARN, "offsite",
                "the result of a drill is not to be believed, ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
@@ -149,9 +149,9 @@ static int each_result(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
-void restore_test_take_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *record)
+void restore_test_take_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
 {
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, job->config->name, false);
+    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct found found = {.prefix = prefix};
@@ -163,9 +163,9 @@ void restore_test_take_all(struct restore_test_job *job, const Strongroom__Offsi
     size_t count = found.count < LIST_MAX ? found.count : LIST_MAX;
     for (size_t i = 0; i < count && !atomic_load(&job->tests->stopping); i++) {
         const Strongroom__OffsiteEntry *entry =
-            sr_backup_entry(record, job->config->name, found.sequences[i]);
+            sr_backup_entry(catalog, job->config->name, found.sequences[i]);
         if (entry != NULL && (!entry->proven || entry == newest)) {
-            (void)restore_test_take(job, record, entry);
+            (void)restore_test_take(job, catalog, entry);
         }
     }
 }

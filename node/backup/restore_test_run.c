@@ -109,14 +109,14 @@ static void note(struct restore_test_job *job, const struct sr_restore_test_resu
 
 /* ---- All of it ---- */
 
-static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
+static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__OffsiteEntry *entry, struct sr_restore_test_result **ret,
                        struct sr_err *err)
 {
     const struct sr_restore_tests *tests = job->tests;
     const struct sr_restore_tests_options *options = &tests->options;
-    struct sr_archive_secret *secret = NULL;
-    int status = sr_store_archive_secret(options->store, &secret, err);
+    struct sr_backup_secret *secret = NULL;
+    int status = sr_store_backup_secret(options->store, &secret, err);
     if (status != SR_OK) {
         return status;
     }
@@ -124,7 +124,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRe
         .target = job->target,
         .cluster_id = job->place,
         .target_name = job->config->name,
-        .public_key = record->public_key.data,
+        .public_key = catalog->public_key.data,
         .sequence = entry->sequence,
         .archive_id = entry->archive_id.data,
         .manifest_sha256 = entry->manifest_sha256.data,
@@ -140,26 +140,26 @@ static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRe
         .stop = &tests->stopping,
     };
     status = sr_restore_test(&wanted, ret, err);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     return status;
 }
 
 /* Whether the target is about to lose an erased key. A test would bring that back to this node. */
 static bool is_erasing(const struct restore_test_job *job)
 {
-    Strongroom__ErasureRecord *record = sr_store_erasure(job->tests->options.store);
-    const Strongroom__ErasureTarget *target = sr_erasure_target(record, job->config->name);
-    bool is = target->destroyed < record->erasures && target->problem[0] == 0;
-    sr_erasure_free(record);
+    Strongroom__ErasureRecord *catalog = sr_store_erasure(job->tests->options.store);
+    const Strongroom__ErasureTarget *target = sr_erasure_target(catalog, job->config->name);
+    bool is = target->destroyed < catalog->erasures && target->problem[0] == 0;
+    sr_erasure_free(catalog);
     return is;
 }
 
-void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
+void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                       const Strongroom__OffsiteEntry *entry)
 {
     struct sr_err err = {0};
     struct sr_restore_test_result *tested = NULL;
-    if (restore_test_take(job, record, entry)) {
+    if (restore_test_take(job, catalog, entry)) {
         return;
     }
     struct sr_subjects *subjects = sr_store_subjects(job->tests->options.store);
@@ -169,7 +169,7 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRec
         return;
     }
     sr_gauge_set(&job->metrics.drilling, 1);
-    int status = test_backup(job, record, entry, &tested, &err);
+    int status = test_backup(job, catalog, entry, &tested, &err);
     sr_gauge_set(&job->metrics.drilling, 0);
     sr_subjects_take_back(subjects);
     if (status == SR_OK) {

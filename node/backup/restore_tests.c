@@ -58,11 +58,11 @@ static bool is_ours(const struct restore_test_job *job, const Strongroom__Offsit
  * backup and the last test took. The leader waits longer, and members do not all begin at the same
  * moment. */
 static uint64_t patience_ns(const struct restore_test_job *job,
-                            const Strongroom__OffsiteRecord *record,
+                            const Strongroom__OffsiteRecord *catalog,
                             const Strongroom__OffsiteEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
-    const Strongroom__OffsiteEntry *proven = sr_backup_newest(record, job->config->name, true);
+    const Strongroom__OffsiteEntry *proven = sr_backup_newest(catalog, job->config->name, true);
     uint64_t backed_up_ms =
         newest->ended_ms > newest->begun_ms ? newest->ended_ms - newest->begun_ms : 0;
     uint64_t drilled_ms = proven == NULL ? 0 : proven->drill_duration_ms;
@@ -74,13 +74,13 @@ static uint64_t patience_ns(const struct restore_test_job *job,
 
 /* Whether enough time has passed since the last test. A test with a time in the future had a wrong
  * clock and does not count. Otherwise there would be none until that time has come. */
-static bool has_rested(const struct restore_test_job *job, const Strongroom__OffsiteRecord *record)
+static bool has_rested(const struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t now_ms = options->env.wall_ms(options->env.arg);
     uint64_t last_ms = 0;
-    for (size_t i = 0; i < record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = record->entry[i];
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
         if (strcmp(entry->target, job->config->name) == 0 && entry->drilled_ms > last_ms &&
             entry->drilled_ms <= now_ms) {
             last_ms = entry->drilled_ms;
@@ -89,15 +89,15 @@ static bool has_rested(const struct restore_test_job *job, const Strongroom__Off
     return last_ms + options->config->drill_every_ms <= now_ms;
 }
 
-static bool is_due(const struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
+static bool is_due(const struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                    const Strongroom__OffsiteEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests *tests = job->tests;
     bool is_turn = is_ours(job, newest) ||
-                   now_ns(tests) - job->seen_ns >= patience_ns(job, record, newest, rank);
+                   now_ns(tests) - job->seen_ns >= patience_ns(job, catalog, newest, rank);
     return tests->options.config->drill && newest->drilled_ms == 0 &&
-           sr_backup_can_open(record, newest) && is_turn && now_ns(tests) >= job->not_before_ns &&
-           has_rested(job, record);
+           sr_backup_can_open(catalog, newest) && is_turn && now_ns(tests) >= job->not_before_ns &&
+           has_rested(job, catalog);
 }
 
 /* Whether to look for results of other machines. The member that made the last backup does it
@@ -111,21 +111,21 @@ static bool are_results_due(const struct restore_test_job *job,
 
 /* ---- A round ---- */
 
-static void look_for_results(struct restore_test_job *job, const Strongroom__OffsiteRecord *record)
+static void look_for_results(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_restore_tests *tests = job->tests;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, job->config->name, false);
+    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     enum sr_backup_rank rank = tests->options.env.rank(tests->options.env.arg);
     if (newest == NULL || rank == SR_RANK_NONE) {
         return;
     }
-    job->place = sr_backup_place(record, job->config->name, tests->options.cluster_id);
+    job->place = sr_backup_prefix_id(catalog, job->config->name, tests->options.cluster_id);
     note_newest(job, newest);
     if (are_results_due(job, newest)) {
         job->results_ns = now_ns(tests);
-        restore_test_take_all(job, record);
-    } else if (is_due(job, record, newest, rank)) {
-        restore_test_run(job, record, newest);
+        restore_test_take_all(job, catalog);
+    } else if (is_due(job, catalog, newest, rank)) {
+        restore_test_run(job, catalog, newest);
     }
 }
 
@@ -133,16 +133,16 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
 {
     for (unsigned i = 0; i < tests->job_count && !atomic_load(&tests->stopping); i++) {
         struct sr_err err = {0};
-        Strongroom__OffsiteRecord *record = NULL;
-        if (sr_store_backups_epoch(tests->options.store) == 0 ||
-            sr_store_backups(tests->options.store, &record, &err) != SR_OK) {
+        Strongroom__OffsiteRecord *catalog = NULL;
+        if (sr_store_catalog_epoch(tests->options.store) == 0 ||
+            sr_store_catalog(tests->options.store, &catalog, &err) != SR_OK) {
             return;
         }
-        if (record->public_key.len == SR_SIGNING_BYTES) {
-            memcpy(tests->proof_keys[0], record->public_key.data, SR_SIGNING_BYTES);
-            look_for_results(&tests->jobs[i], record);
+        if (catalog->public_key.len == SR_SIGNING_BYTES) {
+            memcpy(tests->proof_keys[0], catalog->public_key.data, SR_SIGNING_BYTES);
+            look_for_results(&tests->jobs[i], catalog);
         }
-        strongroom__offsite_record__free_unpacked(record, NULL);
+        strongroom__offsite_record__free_unpacked(catalog, NULL);
     }
 }
 
@@ -213,7 +213,7 @@ void sr_restore_tests_stop(struct sr_restore_tests *tests)
 
 static int read_keys(struct sr_restore_tests *tests, struct sr_err *err)
 {
-    const struct sr_config_offsite *config = tests->options.config;
+    const struct sr_config_backup *config = tests->options.config;
     tests->proof_key_count = 1; /* the cluster's key, which the record has */
     for (unsigned i = 0; i < config->recovery_keys_count; i++) {
         struct sr_recovery_public key;
@@ -228,7 +228,7 @@ static int read_keys(struct sr_restore_tests *tests, struct sr_err *err)
 
 static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
 {
-    const struct sr_config_offsite *config = tests->options.config;
+    const struct sr_config_backup *config = tests->options.config;
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct restore_test_job *job = &tests->jobs[i];
         struct sr_target_config target = sr_config_target_of(config, &config->targets[i]);

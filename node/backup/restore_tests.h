@@ -23,7 +23,7 @@
 struct sr_restore_tests;
 
 struct sr_restore_tests_options {
-    const struct sr_config_offsite *config; /* must outlive the object, as must everything here */
+    const struct sr_config_backup *config; /* must outlive the object, as must everything here */
     const char *member_name;
     uint64_t cluster_id;
     uint64_t member_id;

@@ -48,15 +48,15 @@ struct sr_restore_tests {
 
 /* restore_test_run.c: test @entry, the newest full backup of its target, and publish the result. If
  * the test could not run, @job says when to try again. */
-void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
+void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                       const Strongroom__OffsiteEntry *entry);
 
 /* restore_test_results.c: if the target has a result for @entry that is newer than what is known,
  * enter it into the catalogue. Returns whether it did. */
-bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRecord *record,
+bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__OffsiteEntry *entry);
 /* Do this for all full backups of the target that may have a new result. */
-void restore_test_take_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *record);
+void restore_test_take_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog);
 
 /* Propose @proven until the cluster has decided. False: it was refused, or the outcome is not
  * known. */

@@ -134,7 +134,7 @@ static void keep_periods(struct sr_retained *list, size_t count, enum period per
 
 /* The full backup that the incremental ones of the last changes_days need; @count: none is that
  * old. */
-static size_t find_base(const struct sr_config_offsite *config, const struct sr_retained *list,
+static size_t find_base(const struct sr_config_backup *config, const struct sr_retained *list,
                         size_t count, uint64_t now_ms)
 {
     uint64_t window_ms = config->retention.changes_days * DAY_MS;
@@ -146,7 +146,7 @@ static size_t find_base(const struct sr_config_offsite *config, const struct sr_
     return count;
 }
 
-static void keep_base(const struct sr_config_offsite *config, struct sr_retained *list,
+static void keep_base(const struct sr_config_backup *config, struct sr_retained *list,
                       size_t count, uint64_t now_ms)
 {
     size_t base = find_base(config, list, count, now_ms);
@@ -176,11 +176,11 @@ static size_t count_kept(const struct sr_retained *list, size_t count)
 }
 
 /* Keep locked backups in the catalogue, the newest first, while there is room. */
-static void keep_locked(const struct sr_config_offsite *config, struct sr_retained *list,
+static void keep_locked(const struct sr_config_backup *config, struct sr_retained *list,
                         size_t count, uint64_t now_ms)
 {
     size_t kept = count_kept(list, count);
-    for (size_t i = count; i > 0 && kept < sr_config_offsite_room(config->targets_count); i--) {
+    for (size_t i = count; i > 0 && kept < sr_config_backup_capacity(config->targets_count); i--) {
         struct sr_retained *one = &list[i - 1];
         if (!one->keep && one->missing_ms == 0 && one->locked_until_ms > now_ms) {
             one->keep = true;
@@ -189,7 +189,7 @@ static void keep_locked(const struct sr_config_offsite *config, struct sr_retain
     }
 }
 
-static void keep_calendar(const struct sr_config_offsite *config, struct sr_retained *list,
+static void keep_calendar(const struct sr_config_backup *config, struct sr_retained *list,
                           size_t count)
 {
     keep_periods(list, count, DAY, config->retention.daily);
@@ -199,7 +199,7 @@ static void keep_calendar(const struct sr_config_offsite *config, struct sr_reta
 
 /* Backups dated after today must not displace older ones, since their dates may be wrong. So also
  * keep what the calendar rules keep without them, the oldest first, while there is room. */
-static void keep_displaced(const struct sr_config_offsite *config, struct sr_retained *list,
+static void keep_displaced(const struct sr_config_backup *config, struct sr_retained *list,
                            size_t count, uint64_t now_ms)
 {
     struct sr_retained *past = sr_calloc(count + 1, sizeof(*past));
@@ -210,7 +210,7 @@ static void keep_displaced(const struct sr_config_offsite *config, struct sr_ret
     }
     keep_calendar(config, past, past_count);
     size_t kept = count_kept(list, count);
-    for (size_t i = 0; i < past_count && kept < sr_config_offsite_room(config->targets_count);
+    for (size_t i = 0; i < past_count && kept < sr_config_backup_capacity(config->targets_count);
          i++) {
         kept += past[i].keep && !list[i].keep ? 1 : 0;
         list[i].keep = past[i].keep;
@@ -218,7 +218,7 @@ static void keep_displaced(const struct sr_config_offsite *config, struct sr_ret
     sr_free(past);
 }
 
-size_t sr_retention_decide(const struct sr_config_offsite *config, struct sr_retained *list,
+size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_retained *list,
                            size_t count, uint64_t now_ms)
 {
     size_t removable = 0;
@@ -252,7 +252,7 @@ static int64_t proven_revision(const struct sr_retained *list, size_t count)
     return count > 0 ? list[0].revision : 0;
 }
 
-int64_t sr_retention_changes(const struct sr_config_offsite *config, const struct sr_retained *list,
+int64_t sr_retention_incremental_bound(const struct sr_config_backup *config, const struct sr_retained *list,
                              size_t count, uint64_t now_ms)
 {
     size_t base = find_base(config, list, count, now_ms);

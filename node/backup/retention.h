@@ -43,14 +43,14 @@ struct sr_retained {
 
 /* Fill in the results in @list, which is sorted by sequence, lowest first. Returns how many need
  * not be kept. */
-size_t sr_retention_decide(const struct sr_config_offsite *config, struct sr_retained *list,
+size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_retained *list,
                            size_t count, uint64_t now_ms);
 
 /* Incremental backups up to this revision may be removed; 0: none. This is the revision of the full
  * backup that those of the last changes_days need. It is never beyond the newest full backup with a
  * good restore test, or beyond the oldest one while there is none. Call sr_retention_decide
  * first. */
-int64_t sr_retention_changes(const struct sr_config_offsite *config, const struct sr_retained *list,
+int64_t sr_retention_incremental_bound(const struct sr_config_backup *config, const struct sr_retained *list,
                              size_t count, uint64_t now_ms);
 
 #endif

@@ -16,7 +16,7 @@ struct sr_marks {
     pthread_mutex_t *mutex; /* guards the rest; a pointer, so that readers can be const */
     size_t first;
     size_t count;
-    struct sr_archive_mark ring[SR_MARKS_MAX];
+    struct sr_time_marker ring[SR_MARKS_MAX];
 };
 
 struct sr_marks *sr_marks_new(void)
@@ -36,7 +36,7 @@ void sr_marks_free(struct sr_marks *marks)
     }
 }
 
-static const struct sr_archive_mark *at(const struct sr_marks *marks, size_t i)
+static const struct sr_time_marker *at(const struct sr_marks *marks, size_t i)
 {
     return &marks->ring[(marks->first + i) % SR_MARKS_MAX];
 }
@@ -72,23 +72,23 @@ void sr_marks_note(struct sr_marks *marks, int64_t revision, uint64_t time_ms)
 {
     pthread_mutex_lock(marks->mutex);
     forget_the_future(marks, time_ms);
-    const struct sr_archive_mark *last = marks->count == 0 ? NULL : at(marks, marks->count - 1);
+    const struct sr_time_marker *last = marks->count == 0 ? NULL : at(marks, marks->count - 1);
     if (last == NULL || (revision > last->revision && time_ms > last->time_ms)) {
         if (marks->count == SR_MARKS_MAX) {
             marks->first = (marks->first + 1) % SR_MARKS_MAX;
             marks->count--;
         }
         marks->ring[(marks->first + marks->count) % SR_MARKS_MAX] =
-            (struct sr_archive_mark){.revision = revision, .time_ms = time_ms};
+            (struct sr_time_marker){.revision = revision, .time_ms = time_ms};
         marks->count++;
     }
     pthread_mutex_unlock(marks->mutex);
 }
 
-struct sr_archive_mark *sr_marks_after(const struct sr_marks *marks, int64_t since,
+struct sr_time_marker *sr_marks_after(const struct sr_marks *marks, int64_t since,
                                        size_t *ret_count)
 {
-    struct sr_archive_mark *list = NULL;
+    struct sr_time_marker *list = NULL;
     pthread_mutex_lock(marks->mutex);
     size_t from = find_after(marks, since);
     *ret_count = marks->count - from;

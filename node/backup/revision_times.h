@@ -24,7 +24,7 @@ void sr_marks_free(struct sr_marks *marks); /* NULL is fine */
  * clock was set back, marks from its wrong future are forgotten. */
 void sr_marks_note(struct sr_marks *marks, int64_t revision, uint64_t time_ms);
 /* The marks after @since, as an array to release with sr_free. NULL: there are none. */
-struct sr_archive_mark *sr_marks_after(const struct sr_marks *marks, int64_t since,
+struct sr_time_marker *sr_marks_after(const struct sr_marks *marks, int64_t since,
                                        size_t *ret_count);
 /* When the first revision after @revision was there, as far as it is known; 0: not known. */
 uint64_t sr_marks_time_after(const struct sr_marks *marks, int64_t revision);

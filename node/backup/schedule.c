@@ -21,7 +21,7 @@ static uint64_t scatter(uint64_t id)
     return id ^ id >> 33;
 }
 
-void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_offsite *config,
+void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backup *config,
                       uint64_t cluster_id)
 {
     *schedule = (struct sr_schedule){.every_ms = config->every_ms};

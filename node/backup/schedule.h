@@ -25,7 +25,7 @@ struct sr_schedule {
 };
 
 /* @config must be valid. */
-void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_offsite *config,
+void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backup *config,
                       uint64_t cluster_id);
 /* The last scheduled time at or before @now_ms (0 if the clock was never set), and the first one
  * after it. */

@@ -67,7 +67,7 @@ static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job 
      * cannot be set. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), JOB_NICE);
     uint64_t tick_ms = JOB_TICK_MS;
-    if (job->kind == SR_ARCHIVE_CHANGES) {
+    if (job->kind == SR_ARCHIVE_INCREMENTAL) {
         tick_ms = least(tick_ms, scheduler->context.config->changes_every_ms);
     }
     while (wait_a_round(scheduler, tick_ms)) {
@@ -78,15 +78,15 @@ static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job 
 /* Some target still needs everything after this revision. INT64_MAX: none needs anything, or we no
  * longer wait for it. */
 static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
-                            const Strongroom__OffsiteRecord *record)
+                            const Strongroom__OffsiteRecord *catalog)
 {
     const struct sr_backup_context *context = &scheduler->context;
     uint64_t now_ms = context->env.wall_ms(context->env.arg);
     int64_t least_revision = INT64_MAX;
     for (unsigned i = 0; i < context->config->targets_count; i++) {
         const char *name = context->config->targets[i].name;
-        const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
-        const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
+        const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, name, false);
+        const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
         bool chained = chain != NULL && chain->last_sequence > 0;
         if (newest == NULL) {
             continue;
@@ -107,18 +107,18 @@ static void keep(struct sr_backup_scheduler *scheduler)
 {
     const struct sr_backup_context *context = &scheduler->context;
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__OffsiteRecord *catalog = NULL;
     sr_marks_note(context->marks, sr_store_revision(context->store),
                   context->env.wall_ms(context->env.arg));
-    if (sr_store_backups_epoch(context->store) == 0 ||
-        sr_store_backups(context->store, &record, &err) != SR_OK) {
+    if (sr_store_catalog_epoch(context->store) == 0 ||
+        sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
-    sr_store_keep_after(context->store, needed_after(scheduler, record));
+    sr_store_keep_after(context->store, needed_after(scheduler, catalog));
     for (unsigned i = 0; i < scheduler->job_count; i++) {
-        sr_backup_job_measure(&scheduler->jobs[i], record);
+        sr_backup_job_measure(&scheduler->jobs[i], catalog);
     }
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }
 
 static void run_keeper(struct sr_backup_scheduler *scheduler)
@@ -204,24 +204,24 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
 
 static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
 {
-    const struct sr_config_offsite *config = scheduler->context.config;
+    const struct sr_config_backup *config = scheduler->context.config;
     sr_check(config->targets_count <=
              SR_BACKUP_TARGETS_MAX); /* as the configuration's schema says */
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct sr_backup_job *full = &scheduler->jobs[2 * i];
-        struct sr_backup_job *changes = &scheduler->jobs[2 * i + 1];
+        struct sr_backup_job *incremental = &scheduler->jobs[2 * i + 1];
         int status = sr_backup_job_open(full, &scheduler->context, &config->targets[i],
                                         SR_ARCHIVE_FULL, err);
         if (status != SR_OK) {
             return status;
         }
         scheduler->job_count++;
-        status = sr_backup_job_open(changes, &scheduler->context, &config->targets[i],
-                                    SR_ARCHIVE_CHANGES, err);
+        status = sr_backup_job_open(incremental, &scheduler->context, &config->targets[i],
+                                    SR_ARCHIVE_INCREMENTAL, err);
         if (status != SR_OK) {
             return status;
         }
-        changes->full = full;
+        incremental->full = full;
         scheduler->job_count++;
     }
     return sr_audit_mover_open(&scheduler->mover, &scheduler->context, err);
@@ -316,7 +316,7 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
             .url = job->config->url,
             .region = job->config->region == NULL ? "" : job->config->region,
             .full = &job->metrics,
-            .changes = &scheduler->jobs[i + 1].metrics,
+            .incremental = &scheduler->jobs[i + 1].metrics,
         };
     }
     ret->next_ms = sr_schedule_next(&context->schedule, context->env.wall_ms(context->env.arg));

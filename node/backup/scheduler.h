@@ -16,7 +16,7 @@
 struct sr_backup_scheduler;
 
 struct sr_backup_scheduler_options {
-    const struct sr_config_offsite *config; /* must outlive the object, as must everything here */
+    const struct sr_config_backup *config; /* must outlive the object, as must everything here */
     const char *cluster_name;
     const char *member_name;
     uint64_t cluster_id;
@@ -48,7 +48,7 @@ struct sr_backup_scheduler_view {
         const char *url;
         const char *region; /* "": not configured */
         const struct sr_backup_job_metrics *full;
-        const struct sr_backup_job_metrics *changes;
+        const struct sr_backup_job_metrics *incremental;
         const struct sr_restore_test_metrics *tests; /* NULL: this node runs no restore tests */
     } targets[SR_BACKUP_TARGETS_MAX];
     uint64_t next_ms; /* when the next full backup is scheduled */

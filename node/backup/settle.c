@@ -53,17 +53,17 @@ static int move_away(const struct sr_backup_job *job, const Strongroom__OffsiteC
     return status;
 }
 
-int job_settle(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *record,
+int job_settle(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                const Strongroom__OffsiteClaim *claim, struct sr_err *err)
 {
     const char *name = job->config->name;
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, name, job->kind);
-    uint64_t place = sr_backup_place(record, name, job->context->cluster_id);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, job->kind);
+    uint64_t place = sr_backup_prefix_id(catalog, name, job->context->cluster_id);
     struct sr_place_found found = {0};
     if (chain == NULL || chain->last_sequence != 0 || chain->place != 0) {
         return SR_OK;
     }
-    int status = sr_place_look(job->target, place, job->kind, record, &found, err);
+    int status = sr_place_look(job->target, place, job->kind, catalog, &found, err);
     if (status == SR_OK && found.others) {
         status = move_away(job, claim, place, err);
     } else if (status == SR_OK && job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {

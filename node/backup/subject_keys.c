@@ -32,9 +32,9 @@ static int begin_round(struct round *round, struct sr_err *err)
     const struct sr_backup_context *context = round->keeper->context;
     struct sr_subject nobody = {.epoch = round->wanted.point.epoch};
     uint8_t key[SR_KEY_BYTES];
-    sr_erasure_holders(context->store, round->record, &round->holders);
-    int status = sr_store_archive_secret(context->store, &round->secret, err);
-    status = status == SR_OK ? sr_store_backups(context->store, &round->catalogue, err) : status;
+    sr_erasure_holders(context->store, round->erasure_state, &round->holders);
+    int status = sr_store_backup_secret(context->store, &round->secret, err);
+    status = status == SR_OK ? sr_store_catalog(context->store, &round->catalog, err) : status;
     if (status == SR_OK &&
         sr_subjects_find(sr_store_subjects(context->store), &nobody, key) != SR_SUBJECT_NEW) {
         status = overtaken(round, err);
@@ -43,7 +43,7 @@ static int begin_round(struct round *round, struct sr_err *err)
         return status;
     }
     sr_fingerprint(round->secret->public_key, round->fingerprint);
-    round->wanted.lineage = round->record->lineage;
+    round->wanted.lineage = round->erasure_state->lineage;
     round->wanted.cluster_id = context->cluster_id;
     round->wanted.sealing = (uint64_t)sr_get_u32(context->keys) << 32 |
                             (sr_get_u32(key) ^ sr_get_u32(round->secret->kek_id));
@@ -118,8 +118,8 @@ static int put_wanted(struct round *round, struct sr_err *err)
                                             .recovery_count = context->recovery_count};
     struct sr_buf file = {0};
     int status =
-        sr_subject_keys_pack(&round->wanted, round->record, sr_store_subjects(context->store),
-                             &ring, round->catalogue, &file, err);
+        sr_subject_keys_pack(&round->wanted, round->erasure_state, sr_store_subjects(context->store),
+                             &ring, round->catalog, &file, err);
     status = status == SR_REFUSED ? overtaken(round, err) : status;
     if (status == SR_OK) {
         /* An object of this name has the same keys. */
@@ -148,8 +148,8 @@ static void report(const struct round *round, struct sr_err problem)
     const Strongroom__ErasureTarget *known = sr_erasure_target(now, keeper->config->name);
     Strongroom__ErasureTarget target = *known;
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-    if (problem.status == SR_OK && round->record->erasures >= known->destroyed) {
-        target.destroyed = round->record->erasures;
+    if (problem.status == SR_OK && round->erasure_state->erasures >= known->destroyed) {
+        target.destroyed = round->erasure_state->erasures;
         target.settled = round->holders.on_members;
     }
     if (known->key_epoch < now->hidden_epoch && keeper->there.point.epoch > known->key_epoch) {
@@ -211,15 +211,15 @@ int sr_key_keeper_ensure(struct sr_key_keeper *keeper, bool thorough, struct sr_
                               .is_last = tries == ROUNDS_MAX,
                               .thorough = thorough};
         sr_subjects_lend(sr_store_subjects(store));
-        round.record = sr_store_erasure_at(store, &round.wanted.point, &round.wanted.index);
+        round.erasure_state = sr_store_erasure_at(store, &round.wanted.point, &round.wanted.index);
         int status = round.wanted.point.epoch == 0 ? SR_OK : run_round(&round, err);
         sr_subjects_take_back(sr_store_subjects(store));
         keeper->seen_epoch = status == SR_OK ? round.wanted.point.epoch : keeper->seen_epoch;
         keeper->serves_index = status == SR_OK ? round.wanted.index : 0;
         sr_free(round.list.names);
-        strongroom__offsite_record__free_unpacked(round.catalogue, NULL);
-        sr_archive_secret_free(round.secret);
-        sr_erasure_free(round.record);
+        strongroom__offsite_record__free_unpacked(round.catalog, NULL);
+        sr_backup_secret_free(round.secret);
+        sr_erasure_free(round.erasure_state);
         if (!round.is_overtaken || round.is_last) {
             return status == SR_OK ? SR_OK : sr_err_prefix(err, "the subjects' keys");
         }
@@ -237,14 +237,14 @@ bool sr_key_keeper_is_behind(const struct sr_key_keeper *keeper, uint64_t index)
 static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool *ret_has_failed)
 {
     struct sr_store *store = keeper->context->store;
-    Strongroom__ErasureRecord *record = sr_store_erasure(store);
-    const Strongroom__ErasureTarget *target = sr_erasure_target(record, keeper->config->name);
+    Strongroom__ErasureRecord *erasure_state = sr_store_erasure(store);
+    const Strongroom__ErasureTarget *target = sr_erasure_target(erasure_state, keeper->config->name);
     struct sr_key_holders holders = {0};
     *ret_has_failed = target->problem[0] != 0;
-    bool lacks_request = target->key_epoch < record->hidden_epoch;
-    if (target->settled < record->erasures || *ret_has_failed || lacks_request ||
-        keeper->seen_epoch < record->key_epoch) {
-        sr_erasure_holders(store, record, &holders);
+    bool lacks_request = target->key_epoch < erasure_state->hidden_epoch;
+    if (target->settled < erasure_state->erasures || *ret_has_failed || lacks_request ||
+        keeper->seen_epoch < erasure_state->key_epoch) {
+        sr_erasure_holders(store, erasure_state, &holders);
     }
     bool is_holder = false;
     for (size_t i = 0; i < holders.count; i++) {
@@ -253,10 +253,10 @@ static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool
     }
     *ret_alone = holders.list[1].member == 0;
     bool is =
-        is_holder && (target->destroyed < record->erasures ||
+        is_holder && (target->destroyed < erasure_state->erasures ||
                       target->settled < holders.on_members || *ret_has_failed || lacks_request ||
-                      (keeper->seen_epoch < record->key_epoch && record->erasures > 0));
-    sr_erasure_free(record);
+                      (keeper->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
+    sr_erasure_free(erasure_state);
     return is;
 }
 

@@ -45,7 +45,7 @@ static int catch_up(const struct round *round, struct sr_err *err)
     nobodys.number = UINT64_MAX;
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW;
     change.renew = &nobodys;
-    return env->change(env->arg, &change) == SR_API_OFFSITE_LOST
+    return env->change(env->arg, &change) == SR_API_BACKUP_CLAIM_LOST
                ? SR_OK
                : sr_err_set(err, SR_AGAIN, "this member is behind");
 }
@@ -60,7 +60,7 @@ static int check_history(struct round *round, uint64_t index, struct sr_err *err
     int64_t revision = 0;
     (void)snprintf(
         prefix, sizeof(prefix), "%016" PRIx64 "/",
-        sr_backup_place(round->catalogue, keeper->config->name, round->wanted.cluster_id));
+        sr_backup_prefix_id(round->catalog, keeper->config->name, round->wanted.cluster_id));
     int status = keeper->has_looked
                      ? SR_OK
                      : sr_target_list(keeper->target, prefix, note_revision, &revision, err);
@@ -183,7 +183,7 @@ void round_sweep(struct round *round, struct sr_err *problem)
 {
     struct sr_key_keeper *keeper = round->keeper;
     bool settles =
-        round->holders.on_members > sr_erasure_target(round->record, keeper->config->name)->settled;
+        round->holders.on_members > sr_erasure_target(round->erasure_state, keeper->config->name)->settled;
     remove_older(round, round->place, problem); /* even if versions cannot be listed */
     if (settles) {
         purge(round, round->place, problem);

@@ -24,20 +24,20 @@ Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
 }
 
 /* The last entry that each target has. Later ones stay, or its backups would have a gap. */
-static uint64_t backed_up_until(const struct sr_config_offsite *config, struct sr_store *store)
+static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr_store *store)
 {
     Strongroom__OffsiteRecord *record = NULL;
     uint64_t until = UINT64_MAX;
-    if (sr_store_backups(store, &record, NULL) != SR_OK) {
+    if (sr_store_catalog(store, &record, NULL) != SR_OK) {
         return 0;
     }
     /* The catalogue also knows the targets that only other nodes have. */
     for (size_t i = 0; i < record->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
         const char *name = i < record->n_chain ? record->chain[i]->target
                                                : config->targets[i - record->n_chain].name;
-        uint64_t has =
+        uint64_t backed_up =
             sr_backup_audit_until(record, name, config == NULL || config->changes_every_ms > 0);
-        until = has < until ? has : until;
+        until = backed_up < until ? backed_up : until;
     }
     strongroom__offsite_record__free_unpacked(record, NULL);
     return until;

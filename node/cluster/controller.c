@@ -27,7 +27,7 @@ struct sr_controller {
     struct sr_controller_options options;
     atomic_uint feature_level;
     uint64_t change_after_ms; /* no change of the record before */
-    struct sr_sealing sealing;
+    struct sr_backup_secret_task backup_secret;
     struct sr_preference preference;
     struct sr_compactor compactor;
     bool quarantined;        /* and said so */
@@ -316,7 +316,7 @@ bool sr_controller_tick(struct sr_controller *controller)
     env->tell_level(env->arg, atomic_load(&controller->feature_level));
     note_quarantine(controller);
     keep_record(controller, now_ms, leads, record);
-    sr_sealing_tick(&controller->sealing, &controller->options, leads,
+    sr_backup_secret_tick(&controller->backup_secret, &controller->options, leads,
                     atomic_load(&controller->feature_level), record);
     keep_space_alarm(controller, now_ms, record);
     if (record->epoch > 0 && atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {

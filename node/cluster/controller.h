@@ -39,7 +39,7 @@ struct sr_controller_env {
                        uint64_t *ret_age_ms);
     /* Propose and wait for the outcome. */
     enum sr_api_error (*change)(void *arg, const Strongroom__ClusterChange *change);
-    enum sr_api_error (*offsite)(void *arg, const Strongroom__OffsiteChange *change);
+    enum sr_api_error (*backup)(void *arg, const Strongroom__OffsiteChange *change);
     enum sr_api_error (*compact)(void *arg, int64_t revision);
     enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
     /* The cluster's feature level. Called at each round. */
@@ -62,7 +62,7 @@ struct sr_controller_options {
     struct sr_store *store;
     unsigned feature_level; /* of this node */
     uint64_t incarnation;   /* of its data directory */
-    bool offsite;           /* backups are configured: this node may create the backup catalogue */
+    bool backup;           /* backups are configured: this node may create the backup catalogue */
     unsigned check_interval_ms;
     uint64_t keep_history_ms; /* these two as in struct sr_compactor */
     uint64_t keep_history_revisions;

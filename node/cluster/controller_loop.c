@@ -89,10 +89,10 @@ static enum sr_api_error change(void *arg, const Strongroom__ClusterChange *chan
                               CHANGE_TIMEOUT_MS);
 }
 
-static enum sr_api_error offsite(void *arg, const Strongroom__OffsiteChange *change_wanted)
+static enum sr_api_error backup(void *arg, const Strongroom__OffsiteChange *change_wanted)
 {
     const struct sr_controller_loop *loop = arg;
-    return sr_proposer_backups(loop->options.proposer, change_wanted, loop->options.config->name,
+    return sr_proposer_backup(loop->options.proposer, change_wanted, loop->options.config->name,
                                CHANGE_TIMEOUT_MS);
 }
 
@@ -196,7 +196,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
         .store = options->store,
         .feature_level = config->cluster.feature_level,
         .incarnation = options->incarnation,
-        .offsite = config->offsite != NULL,
+        .backup = config->offsite != NULL,
         .check_interval_ms = config->cluster.replica_check_ms,
         .keep_history_ms = config->storage.keep_history_ms,
         .keep_history_revisions = config->storage.keep_history_revisions,
@@ -208,7 +208,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
                 .incarnation_of = incarnation_of,
                 .progress = progress,
                 .change = change,
-                .offsite = offsite,
+                .backup = backup,
                 .compact = compact,
                 .sample = sample,
                 .tell_level = tell_level,

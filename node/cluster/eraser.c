@@ -128,17 +128,17 @@ static void confirm(struct sr_eraser *eraser, const struct sr_controller_loop_op
 }
 
 /* A target counts from its first backup on. Before, it may have the keys of a former cluster. */
-static bool knows_targets(const struct sr_config_offsite *offsite,
+static bool knows_targets(const struct sr_config_backup *backup,
                           const struct sr_key_holders *holders)
 {
     unsigned known = 0;
-    for (unsigned i = 0; offsite != NULL && i < offsite->targets_count; i++) {
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
         for (size_t k = 0; k < holders->count; k++) {
             known += holders->list[k].member == 0 &&
-                     strcmp(holders->list[k].name, offsite->targets[i].name) == 0;
+                     strcmp(holders->list[k].name, backup->targets[i].name) == 0;
         }
     }
-    return offsite == NULL || known == offsite->targets_count;
+    return backup == NULL || known == backup->targets_count;
 }
 
 /* One command for each, so that the audit log has the completion under the name of its subject. */

@@ -20,49 +20,49 @@
 
 /* Propose @change, whose @slot gets @secret. */
 static enum sr_api_error propose_secret(const struct sr_controller_env *env,
-                                        const struct sr_archive_secret *secret,
+                                        const struct sr_backup_secret *secret,
                                         const Strongroom__OffsiteChange *change,
                                         ProtobufCBinaryData *slot)
 {
-    uint8_t packed[SR_ARCHIVE_SECRET_BYTES];
-    sr_archive_secret_pack(secret, packed);
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    sr_backup_secret_pack(secret, packed);
     *slot = (ProtobufCBinaryData){sizeof(packed), packed};
-    enum sr_api_error error = env->offsite(env->arg, change);
+    enum sr_api_error error = env->backup(env->arg, change);
     *slot = (ProtobufCBinaryData){0};
     sr_secret_wipe(packed, sizeof(packed));
     return error;
 }
 
-static void report(enum sr_api_error error, const char *done, const char *not_done)
+static void log_result(enum sr_api_error error, const char *success_text, const char *failure_text)
 {
     if (error == SR_API_NONE) {
-        sr_log(SR_LOG_INFO, "steward", done, "");
-    } else if (error != SR_API_STOPPED && error != SR_API_OFFSITE_LEVEL) {
-        sr_log(SR_LOG_WARN, "steward", not_done, "reason=\"%s\"", sr_api_error_text(error));
+        sr_log(SR_LOG_INFO, "steward", success_text, "");
+    } else if (error != SR_API_STOPPED && error != SR_API_BACKUP_LEVEL) {
+        sr_log(SR_LOG_WARN, "steward", failure_text, "reason=\"%s\"", sr_api_error_text(error));
     }
 }
 
 /* Create the catalogue with a first secret. If two members do, the first one counts. */
-static void found_catalogue(const struct sr_controller_env *env)
+static void create_catalog(const struct sr_controller_env *env)
 {
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     Strongroom__OffsiteInit init = STRONGROOM__OFFSITE_INIT__INIT;
-    struct sr_archive_secret *secret = NULL;
-    enum sr_api_error error = SR_API_OFFSITE_UNKNOWN;
+    struct sr_backup_secret *secret = NULL;
+    enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_INIT;
     change.init = &init;
-    if (sr_archive_secret_draw(&secret, NULL) == SR_OK) {
+    if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
         error = propose_secret(env, secret, &change, &init.secret);
     }
-    sr_archive_secret_free(secret);
-    report(error, "off-site record founded", "off-site record not founded");
+    sr_backup_secret_free(secret);
+    log_result(error, "off-site record founded", "off-site record not founded");
 }
 
 /* ---- After a removal ---- */
 
 /* Whether libraft's configuration is without all removed members. Until then they still get entries
  * of the log, and would see a new secret. */
-static bool are_removed_gone(const struct sr_controller_env *env,
+static bool are_removals_committed(const struct sr_controller_env *env,
                              const Strongroom__ClusterRecord *record)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -77,88 +77,88 @@ static bool are_removed_gone(const struct sr_controller_env *env,
 }
 
 /* The id that was removed last, if the secret is older than that removal; 0: the secret is good. */
-static uint64_t resealed_for(struct sr_store *store, const Strongroom__ClusterRecord *record)
+static uint64_t removal_needing_rotation(struct sr_store *store, const Strongroom__ClusterRecord *record)
 {
-    Strongroom__OffsiteRecord *offsite = NULL;
+    Strongroom__OffsiteRecord *catalog = NULL;
     uint64_t last = record->n_removed == 0 ? 0 : record->removed[record->n_removed - 1];
-    if (last == 0 || sr_store_backups(store, &offsite, NULL) != SR_OK) {
+    if (last == 0 || sr_store_catalog(store, &catalog, NULL) != SR_OK) {
         return 0;
     }
-    uint64_t wanted = offsite->resealed_for == last ? 0 : last;
-    strongroom__offsite_record__free_unpacked(offsite, NULL);
+    uint64_t wanted = catalog->resealed_for == last ? 0 : last;
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
     return wanted;
 }
 
-static enum sr_api_error reseal(const struct sr_controller_options *options, uint64_t removed)
+static enum sr_api_error propose_rotation(const struct sr_controller_options *options, uint64_t removed)
 {
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     Strongroom__OffsiteReseal wanted = STRONGROOM__OFFSITE_RESEAL__INIT;
-    struct sr_archive_secret *secret = NULL;
-    enum sr_api_error error = SR_API_OFFSITE_UNKNOWN;
+    struct sr_backup_secret *secret = NULL;
+    enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL;
     change.reseal = &wanted;
     wanted.removed = removed;
-    if (sr_archive_secret_draw(&secret, NULL) == SR_OK) {
+    if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
         error = propose_secret(&options->env, secret, &change, &wanted.secret);
     }
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     return error;
 }
 
 /* Log the new fingerprint: people may have the old one on paper. */
-static void tell_renewed(struct sr_store *store)
+static void log_rotation(struct sr_store *store)
 {
-    Strongroom__OffsiteRecord *offsite = NULL;
+    Strongroom__OffsiteRecord *catalog = NULL;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    if (sr_store_backups(store, &offsite, NULL) == SR_OK &&
-        offsite->public_key.len == SR_SIGNING_BYTES) {
-        sr_fingerprint(offsite->public_key.data, fingerprint);
+    if (sr_store_catalog(store, &catalog, NULL) == SR_OK &&
+        catalog->public_key.len == SR_SIGNING_BYTES) {
+        sr_fingerprint(catalog->public_key.data, fingerprint);
         sr_log(SR_LOG_WARN, "steward", "rotated the backup secret; record the new fingerprint",
                "fingerprint=%s", fingerprint);
     }
-    strongroom__offsite_record__free_unpacked(offsite, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }
 
-static void renew(const struct sr_controller_options *options, uint64_t removed)
+static void rotate_secret(const struct sr_controller_options *options, uint64_t removed)
 {
-    enum sr_api_error error = reseal(options, removed);
+    enum sr_api_error error = propose_rotation(options, removed);
     if (error == SR_API_NONE) {
-        tell_renewed(options->store);
+        log_rotation(options->store);
     } else {
-        report(error, "", "archives have no new secret yet, though a member was removed");
+        log_result(error, "", "archives have no new secret yet, though a member was removed");
     }
 }
 
 /* ---- Both ---- */
 
-void sr_sealing_tick(struct sr_sealing *sealing, const struct sr_controller_options *options,
+void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_controller_options *options,
                      bool leads, unsigned level, const Strongroom__ClusterRecord *record)
 {
     const struct sr_controller_env *env = &options->env;
     uint64_t now_ms = env->now_ms(env->arg);
-    if (record->epoch == 0 || now_ms < sealing->after_ms || level < SR_FEATURE_LEVEL_OFFSITE) {
+    if (record->epoch == 0 || now_ms < state->retry_after_ms || level < SR_FEATURE_LEVEL_BACKUP) {
         return;
     }
-    if (sr_store_backups_epoch(options->store) == 0) {
+    if (sr_store_catalog_epoch(options->store) == 0) {
         /* The leader goes first, but its configuration may have no backups. */
-        sealing->missed_ms = sealing->missed_ms == 0 ? now_ms : sealing->missed_ms;
+        state->missing_since_ms = state->missing_since_ms == 0 ? now_ms : state->missing_since_ms;
         bool signs_audit = leads && sr_store_audit_epoch(options->store) > 0;
-        if ((options->offsite || signs_audit) &&
-            (leads || now_ms - sealing->missed_ms >= LEADER_FIRST_MS)) {
-            found_catalogue(env);
-            sealing->after_ms = now_ms + RETRY_MS;
+        if ((options->backup || signs_audit) &&
+            (leads || now_ms - state->missing_since_ms >= LEADER_FIRST_MS)) {
+            create_catalog(env);
+            state->retry_after_ms = now_ms + RETRY_MS;
         }
         return;
     }
-    if (!leads || level < SR_FEATURE_LEVEL_TRUST || sealing->seen_epoch == record->epoch ||
-        !are_removed_gone(env, record)) {
+    if (!leads || level < SR_FEATURE_LEVEL_TRUST || state->checked_epoch == record->epoch ||
+        !are_removals_committed(env, record)) {
         return;
     }
-    uint64_t removed = resealed_for(options->store, record);
+    uint64_t removed = removal_needing_rotation(options->store, record);
     if (removed != 0) {
-        renew(options, removed);
-        sealing->after_ms = now_ms + RETRY_MS;
+        rotate_secret(options, removed);
+        state->retry_after_ms = now_ms + RETRY_MS;
     } else {
-        sealing->seen_epoch = record->epoch;
+        state->checked_epoch = record->epoch;
     }
 }

@@ -10,15 +10,15 @@
 #include "node/cluster/controller.h"
 
 /* All zeros at first. */
-struct sr_sealing {
-    uint64_t after_ms;   /* no proposal before */
-    uint64_t missed_ms;  /* when this node first found no catalogue */
-    uint64_t seen_epoch; /* the secret is good for the cluster record of this epoch */
+struct sr_backup_secret_task {
+    uint64_t retry_after_ms;   /* no proposal before */
+    uint64_t missing_since_ms;  /* when this node first found no catalogue */
+    uint64_t checked_epoch; /* the secret is good for the cluster record of this epoch */
 };
 
 /* One round. It may block for as long as env.offsite does. @level is the cluster's
  * feature level. */
-void sr_sealing_tick(struct sr_sealing *sealing, const struct sr_controller_options *options,
+void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_controller_options *options,
                      bool leads, unsigned level, const Strongroom__ClusterRecord *record);
 
 #endif

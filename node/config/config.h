@@ -144,7 +144,7 @@ struct sr_config {
         uint64_t
             bytes_per_second; /* of snapshots sent to members that are far behind; 0: no limit */
     } image;
-    struct sr_config_offsite *offsite; /* NULL: nothing is backed up */
+    struct sr_config_backup *offsite; /* NULL: nothing is backed up */
 
     struct {
         char **subjects; /* patterns (proto/subject.h) */

@@ -37,7 +37,7 @@ int sr_config_validate_erasure(const struct sr_config_source *source,
     return SR_OK;
 }
 
-int sr_config_open_subject_keys(const struct sr_config_offsite *offsite,
+int sr_config_open_subject_keys(const struct sr_config_backup *offsite,
                                 const struct sr_config_target *from, struct sr_target **ret,
                                 struct sr_err *err)
 {
@@ -45,7 +45,7 @@ int sr_config_open_subject_keys(const struct sr_config_offsite *offsite,
         return SR_OK;
     }
     struct sr_target_config config =
-        sr_target_config_beside(sr_config_target_of(offsite, from), from->subject_keys_url);
+        sr_target_config_for_url(sr_config_target_of(offsite, from), from->subject_keys_url);
     return sr_target_open(&config, ret, err) == SR_OK ? SR_OK
                                                       : sr_err_prefix(err, "subject_keys_url");
 }

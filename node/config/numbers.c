@@ -129,7 +129,7 @@ int sr_config_check_numbers(const struct sr_config_source *source, struct sr_err
             return SR_INVALID;
         }
     }
-    return sr_config_check_offsite_numbers(source, err);
+    return sr_config_check_backup_numbers(source, err);
 }
 
 /* The fields are uint64_t or unsigned. */
@@ -164,7 +164,7 @@ void sr_config_apply_defaults(const struct sr_config_source *source, struct sr_c
         config->log.level = SR_LOG_INFO;
     }
     if (config->offsite != NULL) {
-        sr_config_apply_offsite_defaults(source, config->offsite);
+        sr_config_apply_backup_defaults(source, config->offsite);
     }
     if (config->admin.listen == NULL) {
         config->admin.listen = sr_strdup("127.0.0.1:2381");

@@ -33,22 +33,22 @@ struct number {
 /* clang-format on */
 
 static const struct number section_numbers[] = {
-    NUMBER(sr_config_offsite, every_ms, 1000, 7 * DAY_MS, 0), /* see the end of the defaults */
-    NUMBER(sr_config_offsite, spread_ms, 0, DAY_MS / 24, 30 * MINUTE_MS),
-    NUMBER(sr_config_offsite, changes_every_ms, 200, DAY_MS, 10000),
-    NUMBER(sr_config_offsite, claim_timeout_ms, 1000, DAY_MS / 24, 30000),
-    NUMBER(sr_config_offsite, drill_every_ms, 0, 7 * DAY_MS, 0),
-    NUMBER(sr_config_offsite, retention.last, 1, 500, 10),
-    NUMBER(sr_config_offsite, retention.daily, 0, 400, 14),
-    NUMBER(sr_config_offsite, retention.monthly, 0, 400, 12),
-    NUMBER(sr_config_offsite, retention.yearly, 0, 100, 10),
-    NUMBER(sr_config_offsite, retention.changes_days, 0, 36500, 35),
+    NUMBER(sr_config_backup, every_ms, 1000, 7 * DAY_MS, 0), /* see the end of the defaults */
+    NUMBER(sr_config_backup, spread_ms, 0, DAY_MS / 24, 30 * MINUTE_MS),
+    NUMBER(sr_config_backup, changes_every_ms, 200, DAY_MS, 10000),
+    NUMBER(sr_config_backup, claim_timeout_ms, 1000, DAY_MS / 24, 30000),
+    NUMBER(sr_config_backup, drill_every_ms, 0, 7 * DAY_MS, 0),
+    NUMBER(sr_config_backup, retention.last, 1, 500, 10),
+    NUMBER(sr_config_backup, retention.daily, 0, 400, 14),
+    NUMBER(sr_config_backup, retention.monthly, 0, 400, 12),
+    NUMBER(sr_config_backup, retention.yearly, 0, 100, 10),
+    NUMBER(sr_config_backup, retention.changes_days, 0, 36500, 35),
 };
 
 /* A default of 0 means that the target has its own. */
 static const struct number target_numbers[] = {
     NUMBER(sr_config_target, lock_days, 1, 36500, 0),
-    NUMBER(sr_config_target, parts_parallel, 1, SR_TARGET_PARTS_PARALLEL_MAX, 0),
+    NUMBER(sr_config_target, parts_parallel, 1, SR_TARGET_UPLOAD_CONCURRENCY_MAX, 0),
     NUMBER(sr_config_target, part_bytes, SR_TARGET_PART_BYTES_MIN, SR_TARGET_PART_BYTES_MAX, 0),
     NUMBER(sr_config_target, bytes_per_second, 0, 4096 * MIB, 0),
     NUMBER(sr_config_target, connect_timeout_ms, 100, 600000, 0),
@@ -73,7 +73,7 @@ static const char *section_path(char out[SR_CONFIG_PATH_MAX], const char *field)
 
 /* ---- Numbers ---- */
 
-int sr_config_check_offsite_numbers(const struct sr_config_source *source, struct sr_err *err)
+int sr_config_check_backup_numbers(const struct sr_config_source *source, struct sr_err *err)
 {
     char path[SR_CONFIG_PATH_MAX];
     for (size_t k = 0; k < COUNT(section_numbers); k++) {
@@ -111,8 +111,8 @@ static void set_default(const struct sr_config_source *source, const char *path,
     memcpy(at, &narrow, sizeof(narrow));
 }
 
-void sr_config_apply_offsite_defaults(const struct sr_config_source *source,
-                                      struct sr_config_offsite *offsite)
+void sr_config_apply_backup_defaults(const struct sr_config_source *source,
+                                      struct sr_config_backup *offsite)
 {
     char path[SR_CONFIG_PATH_MAX];
     for (size_t k = 0; k < COUNT(section_numbers); k++) {
@@ -150,7 +150,7 @@ int sr_config_time_of_day(const char *text)
 }
 
 static int check_times(const struct sr_config_source *source,
-                       const struct sr_config_offsite *offsite, struct sr_err *err)
+                       const struct sr_config_backup *offsite, struct sr_err *err)
 {
     char path[SR_CONFIG_PATH_MAX];
     int before = -1;
@@ -173,7 +173,7 @@ static int check_times(const struct sr_config_source *source,
 }
 
 static int check_files(const struct sr_config_source *source,
-                       const struct sr_config_offsite *offsite, struct sr_err *err)
+                       const struct sr_config_backup *offsite, struct sr_err *err)
 {
     char path[SR_CONFIG_PATH_MAX];
     for (unsigned i = 0; i < offsite->recovery_keys_count; i++) {
@@ -199,7 +199,7 @@ static int check_files(const struct sr_config_source *source,
 /* Data may have to stay in some regions. This checks only what the file says; the target itself
  * also asks where its bucket really is. */
 static int check_region(const struct sr_config_source *source,
-                        const struct sr_config_offsite *offsite, unsigned i, struct sr_err *err)
+                        const struct sr_config_backup *offsite, unsigned i, struct sr_err *err)
 {
     if (offsite->regions_allowed_count == 0) {
         return SR_OK;
@@ -220,7 +220,7 @@ static int check_region(const struct sr_config_source *source,
 }
 
 /* Slashes at the end make no difference. */
-static bool is_same_place(const char *url, const char *other)
+static bool is_same_url(const char *url, const char *other)
 {
     size_t size = strlen(url);
     size_t other_size = strlen(other);
@@ -242,7 +242,7 @@ static bool is_same_text(const char *text, const char *other)
 /* Let the target check its settings. Only those can be refused here: a directory may be missing
  * just because it is not mounted yet. */
 static int check_opens(const struct sr_config_source *source,
-                       const struct sr_config_offsite *offsite, unsigned i, struct sr_err *err)
+                       const struct sr_config_backup *offsite, unsigned i, struct sr_err *err)
 {
     struct sr_target_config config = sr_config_target_of(offsite, &offsite->targets[i]);
     struct sr_target *target = NULL;
@@ -264,7 +264,7 @@ static int check_opens(const struct sr_config_source *source,
 }
 
 static int check_target(const struct sr_config_source *source,
-                        const struct sr_config_offsite *offsite, unsigned i, struct sr_err *err)
+                        const struct sr_config_backup *offsite, unsigned i, struct sr_err *err)
 {
     const struct sr_config_target *target = &offsite->targets[i];
     char path[SR_CONFIG_PATH_MAX];
@@ -278,7 +278,7 @@ static int check_target(const struct sr_config_source *source,
             return sr_config_refuse(source, err, target_path(path, i, "name"),
                                     "\"%s\" is already offsite.targets[%u]", target->name, k);
         }
-        if (is_same_place(target->url, offsite->targets[k].url) &&
+        if (is_same_url(target->url, offsite->targets[k].url) &&
             is_same_text(target->endpoint, offsite->targets[k].endpoint)) {
             return sr_config_refuse(source, err, target_path(path, i, "url"),
                                     "offsite.targets[%u] has the same place: their backups would "
@@ -300,12 +300,12 @@ static int check_target(const struct sr_config_source *source,
 
 /* The backups that are kept, of all targets together, must fit into the cluster's catalogue. */
 static int check_retention(const struct sr_config_source *source,
-                           const struct sr_config_offsite *offsite, struct sr_err *err)
+                           const struct sr_config_backup *offsite, struct sr_err *err)
 {
     /* One more: the last backup that a test has restored stays in any case. */
     uint64_t kept = (uint64_t)offsite->retention.last + offsite->retention.daily +
                     offsite->retention.monthly + offsite->retention.yearly + 1;
-    size_t room = sr_config_offsite_room(offsite->targets_count);
+    size_t room = sr_config_backup_capacity(offsite->targets_count);
     if (kept > room) {
         return sr_config_refuse(source, err, PATH_START "retention.last",
                                 "last, daily, monthly and yearly are too many together: there is "
@@ -315,8 +315,8 @@ static int check_retention(const struct sr_config_source *source,
     return SR_OK;
 }
 
-int sr_config_validate_offsite(const struct sr_config_source *source,
-                               const struct sr_config_offsite *offsite, struct sr_err *err)
+int sr_config_validate_backup(const struct sr_config_source *source,
+                               const struct sr_config_backup *offsite, struct sr_err *err)
 {
     for (unsigned i = 0; i < offsite->targets_count; i++) {
         if (check_target(source, offsite, i, err) != SR_OK) {
@@ -332,14 +332,14 @@ int sr_config_validate_offsite(const struct sr_config_source *source,
 
 /* ---- The settings of a target ---- */
 
-struct sr_target_config sr_config_target_of(const struct sr_config_offsite *offsite,
+struct sr_target_config sr_config_target_of(const struct sr_config_backup *offsite,
                                             const struct sr_config_target *from)
 {
     return (struct sr_target_config){
         .url = from->url,
         .region = from->region,
-        .regions_allowed = (const char *const *)offsite->regions_allowed,
-        .regions_allowed_count = offsite->regions_allowed_count,
+        .allowed_regions = (const char *const *)offsite->regions_allowed,
+        .allowed_regions_count = offsite->regions_allowed_count,
         .bytes_per_second = from->bytes_per_second,
         .endpoint = from->endpoint,
         .virtual_host = from->virtual_host,
@@ -350,14 +350,14 @@ struct sr_target_config sr_config_target_of(const struct sr_config_offsite *offs
         .acl = from->acl,
         .sse = from->sse,
         .sse_kms_key = from->sse_kms_key,
-        .lock = from->lock,
+        .object_lock_mode = from->lock,
         .checksum_sha256 = from->checksum_sha256,
         .proxy = from->proxy,
         .ca_file = from->ca_file,
-        .parts_parallel = from->parts_parallel,
+        .upload_concurrency = from->parts_parallel,
         .part_bytes = from->part_bytes,
         .connect_timeout_ms = from->connect_timeout_ms,
         .stall_timeout_ms = from->stall_timeout_ms,
-        .attempts = from->attempts,
+        .max_attempts = from->attempts,
     };
 }

@@ -42,7 +42,7 @@ struct sr_config_target {
     unsigned attempts;
 };
 
-struct sr_config_offsite {
+struct sr_config_backup {
     struct sr_config_target *targets;
     unsigned targets_count;
     char **recovery_keys; /* files with public keys */
@@ -67,11 +67,11 @@ struct sr_config_offsite {
 };
 
 /* The settings to open target @from with. Texts are borrowed from the configuration. */
-struct sr_target_config sr_config_target_of(const struct sr_config_offsite *offsite,
+struct sr_target_config sr_config_target_of(const struct sr_config_backup *offsite,
                                             const struct sr_config_target *from);
 
 /* Open its subject_keys_url, as sr_target_open. Without one, @ret stays unchanged. */
-int sr_config_open_subject_keys(const struct sr_config_offsite *offsite,
+int sr_config_open_subject_keys(const struct sr_config_backup *offsite,
                                 const struct sr_config_target *from, struct sr_target **ret,
                                 struct sr_err *err);
 
@@ -80,7 +80,7 @@ int sr_config_time_of_day(const char *text);
 
 /* How many backups each of @targets_count targets may keep. The cluster's catalogue is bounded, and
  * some places stay free for backups that are made before old ones are removed. */
-static inline size_t sr_config_offsite_room(unsigned targets_count)
+static inline size_t sr_config_backup_capacity(unsigned targets_count)
 {
     return SR_BACKUP_ENTRIES_MAX / (targets_count > 0 ? targets_count : 1) - 8;
 }

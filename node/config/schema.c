@@ -23,7 +23,7 @@
 #define SNAPSHOT  __typeof__(((struct sr_config *)0)->image)
 #define LOG       __typeof__(((struct sr_config *)0)->log)
 #define ERASURE   __typeof__(((struct sr_config *)0)->erasure)
-#define RETENTION __typeof__(((struct sr_config_offsite *)0)->retention)
+#define RETENTION __typeof__(((struct sr_config_backup *)0)->retention)
 
 #define REQUIRED  CYAML_FLAG_POINTER
 #define OPTIONAL  (CYAML_FLAG_POINTER | CYAML_FLAG_OPTIONAL)
@@ -198,7 +198,7 @@ static const cyaml_strval_t encryptions[] = {
 #define TARGET_TEXT(name)   CYAML_FIELD_STRING_PTR(#name, OPTIONAL, TARGET, name, 1, TEXT_MAX)
 #define TARGET_NUMBER(name) CYAML_FIELD_UINT(#name, IF_GIVEN, TARGET, name)
 #define OFFSITE_LIST(name, of, max)                                                                \
-    CYAML_FIELD_SEQUENCE(#name, OPTIONAL, struct sr_config_offsite, name, of, 1, max)
+    CYAML_FIELD_SEQUENCE(#name, OPTIONAL, struct sr_config_backup, name, of, 1, max)
 
 static const cyaml_schema_field_t target_fields[] = {
     CYAML_FIELD_STRING_PTR("name", REQUIRED, TARGET, name, 1, TEXT_MAX),
@@ -246,19 +246,19 @@ static const cyaml_schema_field_t retention_fields[] = {
     CYAML_FIELD_END};
 
 static const cyaml_schema_field_t offsite_fields[] = {
-    CYAML_FIELD_SEQUENCE("targets", REQUIRED, struct sr_config_offsite, targets, &target_value, 1,
+    CYAML_FIELD_SEQUENCE("targets", REQUIRED, struct sr_config_backup, targets, &target_value, 1,
                          SR_BACKUP_TARGETS_MAX),
-    CYAML_FIELD_SEQUENCE("recovery_keys", REQUIRED, struct sr_config_offsite, recovery_keys,
+    CYAML_FIELD_SEQUENCE("recovery_keys", REQUIRED, struct sr_config_backup, recovery_keys,
                          &text_value, 1, SR_RECOVERY_KEYS_MAX),
     OFFSITE_LIST(regions_allowed, &text_value, SR_BACKUP_REGIONS_MAX),
     OFFSITE_LIST(times, &text_value, SR_BACKUP_TIMES_MAX),
-    CYAML_FIELD_UINT("every_ms", IF_GIVEN, struct sr_config_offsite, every_ms),
-    CYAML_FIELD_UINT("spread_ms", IF_GIVEN, struct sr_config_offsite, spread_ms),
-    CYAML_FIELD_UINT("changes_every_ms", IF_GIVEN, struct sr_config_offsite, changes_every_ms),
-    CYAML_FIELD_UINT("claim_timeout_ms", IF_GIVEN, struct sr_config_offsite, claim_timeout_ms),
-    FIELD_BOOL(struct sr_config_offsite, drill),
-    CYAML_FIELD_UINT("drill_every_ms", IF_GIVEN, struct sr_config_offsite, drill_every_ms),
-    CYAML_FIELD_MAPPING("retention", IF_GIVEN, struct sr_config_offsite, retention,
+    CYAML_FIELD_UINT("every_ms", IF_GIVEN, struct sr_config_backup, every_ms),
+    CYAML_FIELD_UINT("spread_ms", IF_GIVEN, struct sr_config_backup, spread_ms),
+    CYAML_FIELD_UINT("changes_every_ms", IF_GIVEN, struct sr_config_backup, changes_every_ms),
+    CYAML_FIELD_UINT("claim_timeout_ms", IF_GIVEN, struct sr_config_backup, claim_timeout_ms),
+    FIELD_BOOL(struct sr_config_backup, drill),
+    CYAML_FIELD_UINT("drill_every_ms", IF_GIVEN, struct sr_config_backup, drill_every_ms),
+    CYAML_FIELD_MAPPING("retention", IF_GIVEN, struct sr_config_backup, retention,
                         retention_fields),
     CYAML_FIELD_END};
 

@@ -304,7 +304,7 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         return SR_INVALID;
     }
     if (config->offsite != NULL &&
-        sr_config_validate_offsite(source, config->offsite, err) != SR_OK) {
+        sr_config_validate_backup(source, config->offsite, err) != SR_OK) {
         return SR_INVALID;
     }
     if (config->storage.keep_history_ms > 0 && config->storage.keep_history_revisions > 0) {

@@ -15,13 +15,13 @@ int sr_config_check_numbers(const struct sr_config_source *source, struct sr_err
 /* Check the number at @path, if the file has it. */
 int sr_config_check_number(const struct sr_config_source *source, const char *path, uint64_t min,
                            uint64_t max, struct sr_err *err);
-int sr_config_check_offsite_numbers(const struct sr_config_source *source, struct sr_err *err);
+int sr_config_check_backup_numbers(const struct sr_config_source *source, struct sr_err *err);
 /* Set the fields that were not given. */
 void sr_config_apply_defaults(const struct sr_config_source *source, struct sr_config *config);
-void sr_config_apply_offsite_defaults(const struct sr_config_source *source,
-                                      struct sr_config_offsite *offsite);
-int sr_config_validate_offsite(const struct sr_config_source *source,
-                               const struct sr_config_offsite *offsite, struct sr_err *err);
+void sr_config_apply_backup_defaults(const struct sr_config_source *source,
+                                      struct sr_config_backup *offsite);
+int sr_config_validate_backup(const struct sr_config_source *source,
+                               const struct sr_config_backup *offsite, struct sr_err *err);
 int sr_config_validate_erasure(const struct sr_config_source *source,
                                const struct sr_config *config, struct sr_err *err);
 /* Check everything else. */

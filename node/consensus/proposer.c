@@ -157,13 +157,13 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
-enum sr_api_error sr_proposer_backups(struct sr_proposer *proposer,
+enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
                                       const Strongroom__OffsiteChange *change, const char *actor,
                                       unsigned timeout_ms)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    if (atomic_load(&proposer->level) < SR_FEATURE_LEVEL_OFFSITE) {
-        return SR_API_OFFSITE_LEVEL;
+    if (atomic_load(&proposer->level) < SR_FEATURE_LEVEL_BACKUP) {
+        return SR_API_BACKUP_LEVEL;
     }
     command.operation_case = STRONGROOM__COMMAND__OPERATION_OFFSITE;
     command.offsite = lend(change);

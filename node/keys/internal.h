@@ -81,9 +81,9 @@ int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err);
 bool sr_defragment_step(struct sr_rotation *rotation);
 
 /* archive_secret.c */
-int sr_archive_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
+int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
 /* Tell the catalogue how old its secret is, unless it knows. */
-int sr_archive_secret_date(struct sr_rotation *rotation, struct sr_err *err);
+int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *err);
 
 /* turn.c */
 /* SR_AGAIN: the cluster cannot spare this node now. Otherwise, with @take, the turn is ours. */

@@ -62,23 +62,23 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
     key->obstacle = list->obstacles[SR_DATA_KEY].text;
 }
 
-static void list_archive(struct sr_rotation *rotation, struct sr_key_list *list)
+static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list *list)
 {
-    Strongroom__OffsiteRecord *record = NULL;
-    if (sr_store_backups(rotation->options.store, &record, NULL) == SR_OK && record->epoch > 0) {
-        struct sr_key_info *key = add_key(list, SR_ARCHIVE_KEY, "cluster",
-                                          &(struct sr_key_facts){.since_ms = record->secret_ms});
-        sr_fingerprint(record->public_key.data, key->fingerprint);
+    Strongroom__OffsiteRecord *catalog = NULL;
+    if (sr_store_catalog(rotation->options.store, &catalog, NULL) == SR_OK && catalog->epoch > 0) {
+        struct sr_key_info *key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster",
+                                          &(struct sr_key_facts){.since_ms = catalog->secret_ms});
+        sr_fingerprint(catalog->public_key.data, key->fingerprint);
         key->due_ms = due_at(key->created_ms, rotation->config->keys.archive_age_ms);
-        key->uses = sr_backup_secret_uses(record);
-        key->obstacle = list->obstacles[SR_ARCHIVE_KEY].text;
-        for (size_t i = record->n_former; i-- > 0;) {
-            key = add_key(list, SR_ARCHIVE_KEY, "cluster", &(struct sr_key_facts){0});
+        key->uses = sr_backup_secret_uses(catalog);
+        key->obstacle = list->obstacles[SR_BACKUP_SECRET_KEY].text;
+        for (size_t i = catalog->n_former; i-- > 0;) {
+            key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster", &(struct sr_key_facts){0});
             key->state = "former";
-            sr_fingerprint(record->former[i]->public_key.data, key->fingerprint);
+            sr_fingerprint(catalog->former[i]->public_key.data, key->fingerprint);
         }
     }
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }
 
 struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation)
@@ -86,7 +86,7 @@ struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation)
     struct sr_key_list *list = sr_zalloc(sizeof(*list));
     list->node = rotation->config->name;
     list_keyring(rotation, list);
-    list_archive(rotation, list);
+    list_backup_secrets(rotation, list);
     pthread_mutex_lock(&rotation->mutex);
     memcpy(list->obstacles, rotation->obstacles, sizeof(list->obstacles));
     for (size_t i = 0; i < rotation->recovery_count; i++) {
@@ -104,7 +104,7 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
     struct sr_key_list *list = sr_alloc(sizeof(*list));
     bool is_due = false;
     list->count = 0;
-    (kind == SR_ARCHIVE_KEY ? list_archive : list_keyring)(rotation, list);
+    (kind == SR_BACKUP_SECRET_KEY ? list_backup_secrets : list_keyring)(rotation, list);
     uint64_t now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
     for (const struct sr_key_info *key = list->keys; key < list->keys + list->count; key++) {
         is_due |= key->kind == kind && ((key->due_ms != 0 && key->due_ms <= now_ms) ||

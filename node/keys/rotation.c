@@ -60,13 +60,13 @@ static void await_level(struct sr_rotation *rotation)
 int sr_rotation_change(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
                        struct sr_err *err)
 {
-    sr_check(kind <= SR_ARCHIVE_KEY);
+    sr_check(kind <= SR_BACKUP_SECRET_KEY);
     pthread_mutex_lock(&rotation->changing);
     await_level(rotation);
     int status = atomic_load(&rotation->stop) ? sr_rotation_outcome(SR_API_STOPPED, err)
                  : kind == SR_MASTER_KEY      ? sr_master_key_rewrap(rotation, actor, err)
                  : kind == SR_DATA_KEY        ? sr_data_key_rotate(rotation, actor, err)
-                                              : sr_archive_secret_rotate(rotation, actor, err);
+                                              : sr_backup_secret_rotate(rotation, actor, err);
     pthread_mutex_unlock(&rotation->changing);
     if (status == SR_OK) {
         set_obstacle(rotation, kind, status, err);
@@ -91,15 +91,15 @@ static int tend_data(struct sr_rotation *rotation, struct sr_err *err)
                            : change_if_due(rotation, SR_DATA_KEY, err);
 }
 
-static int tend_archive(struct sr_rotation *rotation, struct sr_err *err)
+static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_consensus_info info;
     sr_consensus_info(rotation->options.consensus, &info);
     if (!info.is_leader || sr_rotation_check_level(rotation, err) != SR_OK) {
         return SR_OK;
     }
-    int status = sr_archive_secret_date(rotation, err);
-    return status == SR_OK ? change_if_due(rotation, SR_ARCHIVE_KEY, err) : status;
+    int status = sr_backup_secret_backfill_time(rotation, err);
+    return status == SR_OK ? change_if_due(rotation, SR_BACKUP_SECRET_KEY, err) : status;
 }
 
 /* What is done again and again for one kind of key. */
@@ -144,7 +144,7 @@ static void *rotation_main(void *arg)
                             [SR_DATA_KEY] = {.tend = tend_data,
                                              .pause_ms = PAUSE_MS_MAX,
                                              .done_ms = rotation->started_ms},
-                            [SR_ARCHIVE_KEY] = {.tend = tend_archive, .every_ms = SECOND_MS}};
+                            [SR_BACKUP_SECRET_KEY] = {.tend = maintain_backup_secret, .every_ms = SECOND_MS}};
     uint64_t saved_ms = rotation->started_ms;
     struct sr_err err;
     (void)sr_reseal_discard(&rotation->reseal, &err); /* the next step meets an error again */
@@ -152,7 +152,7 @@ static void *rotation_main(void *arg)
         sr_turn_end(rotation);
         bool copy_is_taken = sr_defragment_step(rotation);
         for (enum sr_key_kind kind = SR_MASTER_KEY;
-             kind <= SR_ARCHIVE_KEY && !rotation->is_resealed; kind++) {
+             kind <= SR_BACKUP_SECRET_KEY && !rotation->is_resealed; kind++) {
             if (kind != SR_DATA_KEY || !copy_is_taken) {
                 do_duty(rotation, kind, &duties[kind]);
             }

@@ -126,13 +126,13 @@ bool sr_audit_proof_is_by(const struct sr_audit_proof *proof, const char *finger
 {
     const uint8_t *key = proof->signer;
     for (size_t i = proof->said->n_former_keys; !sr_fingerprint_matches(fingerprint, key); i--) {
-        const Strongroom__FormerKey *former = i > 0 ? proof->said->former_keys[i - 1] : NULL;
-        if (former == NULL || former->public_key.len != SR_SIGNING_BYTES ||
-            former->signature.len != SR_SIGNATURE_BYTES ||
-            !sr_succession_holds(former->public_key.data, former->signature.data, key)) {
+        const Strongroom__FormerKey *retired = i > 0 ? proof->said->former_keys[i - 1] : NULL;
+        if (retired == NULL || retired->public_key.len != SR_SIGNING_BYTES ||
+            retired->signature.len != SR_SIGNATURE_BYTES ||
+            !sr_rotation_chain_verify(retired->public_key.data, retired->signature.data, key)) {
             return false;
         }
-        key = former->public_key.data;
+        key = retired->public_key.data;
     }
     return true;
 }

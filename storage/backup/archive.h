@@ -86,7 +86,7 @@ struct sr_archive_options {
     /* Incremental only. Both fields of the marks ascend; those up to since are skipped. The end of
      * the archive gets the time of the first mark at or after it, or @time_ms if that is
      * earlier. */
-    const struct sr_archive_mark *marks;
+    const struct sr_time_marker *marks;
     size_t mark_count;
     uint64_t audit_since; /* the last entry of the audit log that is backed up already */
     uint64_t time_ms;     /* now */
@@ -107,7 +107,7 @@ int sr_archive_write_full(struct sr_store *store, const struct sr_archive_option
  * SR_NOT_FOUND, with a text: nothing has changed, and nothing was written. SR_REFUSED before
  * anything was written: compaction has removed some of the changes, so make a full backup.
  * sr_store_keep_after prevents that. */
-int sr_archive_write_changes(struct sr_store *store, int64_t since, int64_t until_max,
+int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t until_max,
                              const struct sr_archive_options *options,
                              const struct sr_archive_sink *sink, struct sr_archive_info *ret,
                              struct sr_err *err);

@@ -56,13 +56,13 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
     return SR_OK;
 }
 
-static int check_changes_header(struct sr_archive_check *check, struct sr_bytes data,
+static int check_incremental_header(struct sr_archive_check *check, struct sr_bytes data,
                                 struct sr_err *err)
 {
     const struct sr_archive_header *wanted = &check->info.header;
-    struct sr_changes_header header;
-    const struct sr_changes_info *info = &header.info;
-    int status = sr_changes_header_unpack(data, &header, err);
+    struct sr_incremental_header header;
+    const struct sr_incremental_info *info = &header.info;
+    int status = sr_incremental_header_unpack(data, &header, err);
 
     if (status != SR_OK) {
         return status;
@@ -94,14 +94,14 @@ static int check_version(struct sr_archive_check *check, const struct sr_version
                          struct sr_err *err)
 {
     struct sr_snapshot_position *position = &check->position;
-    bool changes = check->info.header.kind == SR_ARCHIVE_CHANGES;
+    bool is_incremental = check->info.header.kind == SR_ARCHIVE_INCREMENTAL;
     int64_t revision = version->mod_revision;
     bool begins = position->sub == 0;
 
     if (version->sub == UINT32_MAX || revision > check->info.header.revision) {
         return no_place("revision", revision, err);
     }
-    if (changes) {
+    if (is_incremental) {
         bool next = revision == position->revision + (begins ? 0 : 1);
         bool same = !begins && revision == position->revision;
         if ((!next && !same) || version->sub != (same ? position->sub : 0) ||
@@ -218,8 +218,8 @@ static int check_audit(struct sr_archive_check *check, struct sr_reader *reader,
 
 static int check_mark(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
 {
-    struct sr_archive_mark mark = {0};
-    int status = sr_changes_mark_unpack(data, &mark, err);
+    struct sr_time_marker mark = {0};
+    int status = sr_time_marker_unpack(data, &mark, err);
 
     if (status != SR_OK) {
         return status;
@@ -273,15 +273,15 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     if (check->ended) {
         return sr_err_set(err, SR_CORRUPT, "there is one after the last");
     }
-    if ((kind == (full ? (int)SR_SNAPSHOT_HEADER : (int)SR_CHANGES_HEADER)) !=
+    if ((kind == (full ? (int)SR_SNAPSHOT_HEADER : (int)SR_INCREMENTAL_HEADER)) !=
         (check->info.chunks == 0)) {
         return sr_err_set(err, SR_CORRUPT, "a header has no place here, or is missing");
     }
     if (kind == SR_SNAPSHOT_HEADER) {
         return check_full_header(check, data, err);
     }
-    if (kind == SR_CHANGES_HEADER) {
-        return check_changes_header(check, data, err);
+    if (kind == SR_INCREMENTAL_HEADER) {
+        return check_incremental_header(check, data, err);
     }
     if (kind == SR_SNAPSHOT_VERSIONS) {
         return check_versions(check, &reader, err);
@@ -295,7 +295,7 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     if (kind == SR_SNAPSHOT_REQUESTS) {
         return check_requests(check, &reader, err);
     }
-    if (kind == SR_CHANGES_MARK && !full) {
+    if (kind == SR_INCREMENTAL_MARKER && !full) {
         return check_mark(check, data, err);
     }
     if (kind == SR_SNAPSHOT_TRAILER) {

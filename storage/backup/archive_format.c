@@ -45,7 +45,7 @@ static bool is_possible(const struct sr_archive_header *header)
 {
     bool full = header->kind == SR_ARCHIVE_FULL;
 
-    return (full || header->kind == SR_ARCHIVE_CHANGES) && header->index > 0 &&
+    return (full || header->kind == SR_ARCHIVE_INCREMENTAL) && header->index > 0 &&
            header->revision >= 1 && header->revision < INT64_MAX && header->since >= 0 &&
            (full ? header->since == 0 : header->since <= header->revision);
 }

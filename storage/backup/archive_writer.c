@@ -182,14 +182,14 @@ struct stream {
     int (*next)(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err);
 };
 
-static int next_of_snapshot(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)
+static int next_full_chunk(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)
 {
     return sr_snapshot_reader_next(reader, ret, err);
 }
 
-static int next_of_changes(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)
+static int next_incremental_chunk(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)
 {
-    return sr_changes_reader_next(reader, ret, err);
+    return sr_incremental_reader_next(reader, ret, err);
 }
 
 static int next_chunk(const struct stream *stream, struct sr_snapshot_chunk *ret,
@@ -255,7 +255,7 @@ int sr_archive_write_full(struct sr_store *store, const struct sr_archive_option
     struct sr_snapshot_reader *reader = NULL;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_FULL};
     struct sr_snapshot_info info;
-    int status = sr_snapshot_reader_open_bare(store, cluster_of(store, options), &reader, err);
+    int status = sr_snapshot_reader_open_backup(store, cluster_of(store, options), &reader, err);
 
     if (status != SR_OK) {
         return sr_err_prefix(err, "write an archive");
@@ -266,35 +266,35 @@ int sr_archive_write_full(struct sr_store *store, const struct sr_archive_option
     header.index = info.index;
     header.term = info.term;
     status =
-        write_archive(&(struct stream){reader, next_of_snapshot}, &header, options, sink, ret, err);
+        write_archive(&(struct stream){reader, next_full_chunk}, &header, options, sink, ret, err);
     sr_snapshot_reader_close(reader);
     return status;
 }
 
-int sr_archive_write_changes(struct sr_store *store, int64_t since, int64_t until_max,
+int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t until_max,
                              const struct sr_archive_options *options,
                              const struct sr_archive_sink *sink, struct sr_archive_info *ret,
                              struct sr_err *err)
 {
-    struct sr_changes_reader *reader = NULL;
-    struct sr_archive_header header = {.kind = SR_ARCHIVE_CHANGES};
-    struct sr_changes_info info;
-    int status = sr_changes_reader_open(
-        store, (struct sr_changes_bounds){since, until_max, options->audit_since}, options->marks,
+    struct sr_incremental_reader *reader = NULL;
+    struct sr_archive_header header = {.kind = SR_ARCHIVE_INCREMENTAL};
+    struct sr_incremental_info info;
+    int status = sr_incremental_reader_open(
+        store, (struct sr_incremental_bounds){since, until_max, options->audit_since}, options->marks,
         options->mark_count, options->time_ms, &reader, err);
 
     if (status != SR_OK) {
         return sr_err_prefix(err, "write an archive");
     }
-    sr_changes_reader_info(reader, &info);
+    sr_incremental_reader_info(reader, &info);
     header.cluster_id = cluster_of(store, options);
-    sr_changes_reader_name(reader, header.cluster_id);
+    sr_incremental_reader_set_cluster_id(reader, header.cluster_id);
     header.since = info.since;
     header.revision = info.until;
     header.index = info.index;
     header.term = info.term;
     status =
-        write_archive(&(struct stream){reader, next_of_changes}, &header, options, sink, ret, err);
-    sr_changes_reader_close(reader);
+        write_archive(&(struct stream){reader, next_incremental_chunk}, &header, options, sink, ret, err);
+    sr_incremental_reader_close(reader);
     return status;
 }

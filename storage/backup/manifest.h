@@ -72,8 +72,8 @@ struct sr_manifest_draft {
     ProtobufCBinaryData recovery_ids[SR_RECOVERY_KEYS_MAX];
     struct sr_archive_info info;
     ProtobufCBinaryData *groups;                        /* freed by sr_manifest_draft_close */
-    Strongroom__FormerKey former[SR_BACKUP_FORMER_MAX]; /* storage/backup/signers.h */
-    Strongroom__FormerKey *former_list[SR_BACKUP_FORMER_MAX];
+    Strongroom__FormerKey former[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
+    Strongroom__FormerKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 /* Fill in what the archive says of itself: format, kind, ids, revisions, hashes, size, digests,
  * object name, and the key ids of @ring. @digests and @ring are borrowed until close. The caller

@@ -183,7 +183,7 @@ static int miss(struct chain *chain, const Strongroom__ManifestLink *link, struc
 }
 
 /* Walk back from the newest manifest to the first one, or to one whose predecessor was pruned. */
-static int walk_changes(struct chain *chain, struct sr_err *err)
+static int walk_incrementals(struct chain *chain, struct sr_err *err)
 {
     size_t at = chain->count - 1;
     while (chain->list[at]->said->previous != NULL) {
@@ -255,7 +255,7 @@ int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_m
     chain.member = sr_calloc(count, sizeof(*chain.member));
     chain.member[count - 1] = true;
     status = list[count - 1]->said->kind == SR_ARCHIVE_FULL ? walk_full(&chain, err)
-                                                            : walk_changes(&chain, err);
+                                                            : walk_incrementals(&chain, err);
     if (status == SR_OK) {
         partition(&chain);
         *ret = chain.result;

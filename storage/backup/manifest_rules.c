@@ -90,7 +90,7 @@ static int check_names(const Strongroom__Manifest *manifest, struct sr_err *err)
 static int check_revisions(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
     bool full = manifest->kind == SR_ARCHIVE_FULL;
-    if (!full && manifest->kind != SR_ARCHIVE_CHANGES) {
+    if (!full && manifest->kind != SR_ARCHIVE_INCREMENTAL) {
         return wrong(err, "it is of an unknown kind");
     }
     if (manifest->until_revision < 1 || manifest->since_revision < 0 ||
@@ -175,7 +175,7 @@ static int check_links(const Strongroom__Manifest *manifest, struct sr_err *err)
 
 static int check_former(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
-    bool good = manifest->n_former_keys <= SR_BACKUP_FORMER_MAX &&
+    bool good = manifest->n_former_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
                 is_hash_or_none(&manifest->changes_sha256) &&
                 (manifest->changes_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
     for (size_t i = 0; good && i < manifest->n_former_keys; i++) {

@@ -93,7 +93,7 @@ static inline bool take_number(const char **at, unsigned base, size_t least, siz
 
 static bool take_kind(const char **at, enum sr_archive_kind *ret)
 {
-    *ret = take_text(at, "/snapshots/") ? SR_ARCHIVE_FULL : SR_ARCHIVE_CHANGES;
+    *ret = take_text(at, "/snapshots/") ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL;
     return *ret == SR_ARCHIVE_FULL || take_text(at, "/changes/");
 }
 

@@ -77,25 +77,25 @@ static int open_full(struct sr_planning *planning, struct sr_err *err)
 static bool is_done(const struct sr_planning *planning)
 {
     return sr_plan_is_enough(planning) &&
-           (planning->wish->time_ms == 0 || planning->reached_ms > planning->wish->time_ms);
+           (planning->options->time_ms == 0 || planning->reached_ms > planning->options->time_ms);
 }
 
 /* Whether to read on after @manifest. With a time bound, one later time is not enough to stop,
  * because its clock may have been fast. */
 static bool goes_on(struct sr_planning *planning, const struct sr_manifest *manifest)
 {
-    const struct sr_plan_wish *wish = planning->wish;
-    if (wish->time_ms == 0) {
-        return wish->revision == 0 || manifest->said->until_revision < wish->revision;
+    const struct sr_restore_options *options = planning->options;
+    if (options->time_ms == 0) {
+        return options->revision == 0 || manifest->said->until_revision < options->revision;
     }
-    planning->beyond = sr_plan_time(manifest) > wish->time_ms ? planning->beyond + 1 : 0;
+    planning->beyond = sr_plan_time(manifest) > options->time_ms ? planning->beyond + 1 : 0;
     return planning->beyond <= LOOK_AHEAD;
 }
 
 /* @manifest is by another signer. If the caller asked for a signer, skip it; otherwise stop. */
 static bool take_from_stranger(struct sr_planning *planning, struct sr_manifest *manifest)
 {
-    bool is_asked_for = planning->wish->public_key != NULL || planning->wish->signed_by != NULL;
+    bool is_asked_for = planning->options->public_key != NULL || planning->options->signed_by != NULL;
     if (is_asked_for) {
         sr_plan_pass_over(planning, manifest);
         return true;
@@ -108,7 +108,7 @@ static bool take_from_stranger(struct sr_planning *planning, struct sr_manifest 
 /* Take the next incremental manifest. If the last one that is needed is not trusted yet, read on:
  * later trusted manifests may name it. If it stays untrusted, another one that begins before its
  * end may take its place. */
-static bool take_changes(struct sr_planning *planning, struct sr_manifest *manifest)
+static bool add_incremental(struct sr_planning *planning, struct sr_manifest *manifest)
 {
     struct sr_plan *plan = planning->plan;
     if (sr_plan_by(planning, manifest) == SR_PLAN_BY_STRANGER) {
@@ -117,7 +117,7 @@ static bool take_changes(struct sr_planning *planning, struct sr_manifest *manif
     if (planning->is_vouching && manifest->said->since_revision >= planning->needed_revision) {
         return sr_plan_vouch(planning, manifest);
     }
-    plan->changes[plan->changes_count++] = manifest;
+    plan->incrementals[plan->incremental_count++] = manifest;
     if (!planning->is_vouching && goes_on(planning, manifest)) {
         return true;
     }
@@ -138,47 +138,47 @@ static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manif
 }
 
 /* Open the incremental backups after the full one, up to the bound. */
-static int open_changes(struct sr_planning *planning, struct sr_err *err)
+static int open_incrementals(struct sr_planning *planning, struct sr_err *err)
 {
     struct sr_plan *plan = planning->plan;
     size_t first = 0;
     int status = SR_OK;
-    plan->changes = sr_calloc(planning->changes_count + 1, sizeof(struct sr_manifest *));
+    plan->incrementals = sr_calloc(planning->incremental_count + 1, sizeof(struct sr_manifest *));
     /* The audit log grows without revisions. */
     int64_t had = planning->from_revision - (sr_plan_base(plan)->said->audit_until > 0);
-    while (first < planning->changes_count && planning->changes[first].revision <= had) {
+    while (first < planning->incremental_count && planning->incrementals[first].revision <= had) {
         first++;
     }
     if (!is_done(planning)) {
-        status = sr_plan_open_each(planning, planning->changes + first,
-                                   planning->changes_count - first, take_changes, err);
+        status = sr_plan_open_each(planning, planning->incrementals + first,
+                                   planning->incremental_count - first, add_incremental, err);
     }
     if (status == SR_OK && planning->stranger.status != SR_OK) {
         status = sr_err_set(err, planning->stranger.status, "%s", planning->stranger.text);
     }
     if (status == SR_OK) {
         sr_plan_hear_vouchers(planning);
-        plan->changes_count = sr_plan_believe(planning, plan->changes, plan->changes_count);
+        plan->incremental_count = sr_plan_believe(planning, plan->incrementals, plan->incremental_count);
     }
     return status;
 }
 
 /* Check the chain of the incremental backups after the full one. Those before it were read for
  * their times, and some of them may be gone. */
-static int check_changes(struct sr_planning *planning, struct sr_err *err)
+static int check_incrementals(struct sr_planning *planning, struct sr_err *err)
 {
     const struct sr_plan *plan = planning->plan;
     size_t first = 0;
-    while (first < plan->changes_count && !is_ahead(plan, plan->changes[first])) {
+    while (first < plan->incremental_count && !is_ahead(plan, plan->incrementals[first])) {
         first++;
     }
-    size_t count = plan->changes_count - first;
+    size_t count = plan->incremental_count - first;
     if (count == 0) {
         return SR_OK;
     }
     struct sr_manifest **list =
-        sr_memdup(plan->changes + first, count * sizeof(struct sr_manifest *)); /* it is sorted */
-    bool has_older = planning->changes[0].revision <= plan->revision;
+        sr_memdup(plan->incrementals + first, count * sizeof(struct sr_manifest *)); /* it is sorted */
+    bool has_older = planning->incrementals[0].revision <= plan->revision;
     int status = sr_plan_chain(planning, list, count, has_older, err);
     sr_free(list);
     return status;
@@ -189,7 +189,7 @@ static int check_changes(struct sr_planning *planning, struct sr_err *err)
 static void add_step(struct sr_planning *planning, size_t at)
 {
     struct sr_plan *plan = planning->plan;
-    uint64_t until_ms = planning->wish->time_ms;
+    uint64_t until_ms = planning->options->time_ms;
     const struct sr_plan_when *when = &planning->times[at];
     bool is_later = until_ms != 0 && when->latest_ms > until_ms;
     if (is_later && when->is_doubted) {
@@ -201,14 +201,14 @@ static void add_step(struct sr_planning *planning, size_t at)
     }
     plan->last_until_ms = is_later ? until_ms - when->behind_ms : 0;
     uint64_t audit_until = sr_plan_last(plan)->said->audit_until;
-    if (plan->changes[at]->said->audit_since > audit_until) {
+    if (plan->incrementals[at]->said->audit_since > audit_until) {
         sr_plan_note(plan,
                      "entries of the audit log after %" PRIu64
                      " are missing: it is restored no further",
                      audit_until);
     }
-    plan->steps[plan->step_count++] = plan->changes[at];
-    plan->revision = plan->changes[at]->said->until_revision;
+    plan->steps[plan->step_count++] = plan->incrementals[at];
+    plan->revision = plan->incrementals[at]->said->until_revision;
 }
 
 /* Add incremental backups as long as they follow each other. */
@@ -216,8 +216,8 @@ static struct sr_plan_gap walk(struct sr_planning *planning)
 {
     struct sr_plan *plan = planning->plan;
     struct sr_plan_gap gap = {0};
-    for (size_t i = 0; i < plan->changes_count && !is_done(planning); i++) {
-        const struct sr_manifest *one = plan->changes[i];
+    for (size_t i = 0; i < plan->incremental_count && !is_done(planning); i++) {
+        const struct sr_manifest *one = plan->incrementals[i];
         if (!is_ahead(plan, one)) {
             continue;
         }
@@ -247,12 +247,12 @@ static int make(struct sr_planning *planning, struct sr_err *err)
         status = sr_plan_choose_base(planning, err);
     }
     if (status == SR_OK) {
-        status = open_changes(planning, err);
+        status = open_incrementals(planning, err);
     }
     if (status == SR_OK) {
         sr_plan_judge_clocks(planning);
         sr_plan_choose_base_again(planning);
-        status = check_changes(planning, err);
+        status = check_incrementals(planning, err);
     }
     if (status == SR_OK) {
         gap = walk(planning);
@@ -267,16 +267,16 @@ static int make(struct sr_planning *planning, struct sr_err *err)
     return sr_plan_blame_unreadable(planning, status, err);
 }
 
-int sr_plan_make_with(struct sr_targets targets, const struct sr_plan_wish *wish,
+int sr_plan_make_with(struct sr_targets targets, const struct sr_restore_options *options,
                       struct sr_plan **ret, struct sr_err *err)
 {
-    sr_check(wish->revision == 0 || wish->time_ms == 0);
+    sr_check(options->revision == 0 || options->time_ms == 0);
     struct sr_planning planning = {.targets = targets,
                                    .target = targets.list[0],
-                                   .wish = wish,
+                                   .options = options,
                                    .plan = sr_zalloc(sizeof(struct sr_plan))};
-    planning.plan->until_revision = wish->revision;
-    planning.plan->until_ms = wish->time_ms;
+    planning.plan->until_revision = options->revision;
+    planning.plan->until_ms = options->time_ms;
     int status = make(&planning, err);
     sr_buf_close(&planning.listed);
     sr_plan_signer_close(&planning);
@@ -285,10 +285,10 @@ int sr_plan_make_with(struct sr_targets targets, const struct sr_plan_wish *wish
     return status;
 }
 
-int sr_plan_make(struct sr_target *target, const struct sr_plan_wish *wish, struct sr_plan **ret,
+int sr_plan_make(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
                  struct sr_err *err)
 {
-    return sr_plan_make_with((struct sr_targets){&target, 1}, wish, ret, err);
+    return sr_plan_make_with((struct sr_targets){&target, 1}, options, ret, err);
 }
 
 void sr_plan_free(struct sr_plan *plan)
@@ -299,14 +299,14 @@ void sr_plan_free(struct sr_plan *plan)
     for (size_t i = 0; i < plan->full_count; i++) {
         sr_manifest_free(plan->full[i]);
     }
-    for (size_t i = 0; i < plan->changes_count; i++) {
-        sr_manifest_free(plan->changes[i]);
+    for (size_t i = 0; i < plan->incremental_count; i++) {
+        sr_manifest_free(plan->incrementals[i]);
     }
     for (size_t i = 0; i < plan->note_count; i++) {
         sr_free(plan->notes[i]);
     }
     sr_free(plan->full);
-    sr_free(plan->changes);
+    sr_free(plan->incrementals);
     sr_free(plan->steps);
     sr_free(plan);
 }

@@ -41,7 +41,7 @@ struct sr_plan_without {
 };
 
 /* What to restore. Zero or NULL: no wish. Strings are borrowed for the call. */
-struct sr_plan_wish {
+struct sr_restore_options {
     uint64_t cluster_id;       /* which cluster; 0: the only one at the target */
     const char *signed_by;     /* fingerprint of the required signer; manifests of others are
                                 * skipped */
@@ -58,8 +58,8 @@ struct sr_plan_wish {
 
 struct sr_plan_cluster {
     uint64_t id;
-    size_t snapshots; /* manifests, by their names */
-    size_t changes;
+    size_t full_backups; /* manifests, by their names */
+    size_t incrementals;
     int64_t newest_revision; /* likewise */
 };
 
@@ -73,8 +73,8 @@ struct sr_plan {
     char fingerprint[SR_FINGERPRINT_CHARS + 1]; /* who signed all of it */
     struct sr_manifest **full;                  /* full backups, by revision */
     size_t full_count;
-    struct sr_manifest **changes; /* incremental backups that were read, by revision */
-    size_t changes_count;
+    struct sr_manifest **incrementals; /* incremental backups that were read, by revision */
+    size_t incremental_count;
     int64_t reach_revision;              /* the last revision that the target has */
     uint64_t reach_ms;                   /* when it was written; 0: not known */
     char reach_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
@@ -103,11 +103,11 @@ struct sr_plan {
  * SR_NOT_FOUND: nothing is there, or nothing reaches the bound. SR_INVALID: there are several
  * clusters. SR_CORRUPT, SR_REFUSED, SR_FORMAT: see storage/backup/manifest.h. Any other status
  * comes from the target. */
-int sr_plan_make(struct sr_target *target, const struct sr_plan_wish *wish, struct sr_plan **ret,
+int sr_plan_make(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
                  struct sr_err *err);
 /* The same with several connections to one place. Each has a thread and fetches manifests at the
  * same time. */
-int sr_plan_make_with(struct sr_targets targets, const struct sr_plan_wish *wish,
+int sr_plan_make_with(struct sr_targets targets, const struct sr_restore_options *options,
                       struct sr_plan **ret, struct sr_err *err);
 void sr_plan_free(struct sr_plan *plan); /* NULL is fine */
 

@@ -20,24 +20,24 @@
         0                                                                                          \
     }
 
-static bool may_begin_with(const struct sr_plan_wish *wish, const struct sr_manifest *manifest)
+static bool may_begin_with(const struct sr_restore_options *options, const struct sr_manifest *manifest)
 {
-    return (wish->sequence == 0 || manifest->said->sequence == wish->sequence) &&
-           (wish->revision == 0 || manifest->said->until_revision <= wish->revision) &&
-           (wish->time_ms == 0 || sr_plan_time(manifest) <= wish->time_ms);
+    return (options->sequence == 0 || manifest->said->sequence == options->sequence) &&
+           (options->revision == 0 || manifest->said->until_revision <= options->revision) &&
+           (options->time_ms == 0 || sr_plan_time(manifest) <= options->time_ms);
 }
 
 static int refuse_base(const struct sr_planning *planning, struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     const struct sr_manifest *oldest = planning->plan->full[0];
-    if (wish->sequence != 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "snapshot %" PRIu64 " is not there", wish->sequence);
+    if (options->sequence != 0) {
+        return sr_err_set(err, SR_NOT_FOUND, "snapshot %" PRIu64 " is not there", options->sequence);
     }
     return sr_err_set(err, SR_NOT_FOUND,
                       "%s is before the oldest snapshot that is there, which has revision %" PRId64
                       " of %s",
-                      wish->revision != 0 ? "that revision" : sr_rfc3339_text(wish->time_ms, TEXT),
+                      options->revision != 0 ? "that revision" : sr_rfc3339_text(options->time_ms, TEXT),
                       oldest->said->until_revision, sr_rfc3339_text(sr_plan_time(oldest), TEXT));
 }
 
@@ -60,7 +60,7 @@ static int64_t look_back(const struct sr_planning *planning, const struct sr_man
     for (size_t i = plan->full_count;
          i-- > 0 && sr_plan_time(oldest) + LOOK_BACK_MS > sr_plan_time(base);) {
         if (plan->full[i]->said->until_revision <= oldest->said->until_revision &&
-            may_begin_with(planning->wish, plan->full[i])) {
+            may_begin_with(planning->options, plan->full[i])) {
             oldest = plan->full[i];
         }
     }
@@ -74,7 +74,7 @@ int sr_plan_choose_base(struct sr_planning *planning, struct sr_err *err)
     struct sr_plan *plan = planning->plan;
     const struct sr_manifest *base = NULL;
     for (size_t i = 0; i < plan->full_count; i++) { /* by revision */
-        if (may_begin_with(planning->wish, plan->full[i])) {
+        if (may_begin_with(planning->options, plan->full[i])) {
             base = plan->full[i];
         }
     }
@@ -84,18 +84,18 @@ int sr_plan_choose_base(struct sr_planning *planning, struct sr_err *err)
     if (base == NULL) {
         return refuse_base(planning, err);
     }
-    plan->steps = sr_calloc(planning->changes_count + 1, sizeof(struct sr_manifest *));
+    plan->steps = sr_calloc(planning->incremental_count + 1, sizeof(struct sr_manifest *));
     begin_with(planning, base, sr_plan_time(base));
     planning->from_revision =
-        planning->wish->time_ms != 0 ? look_back(planning, base) : plan->revision;
+        planning->options->time_ms != 0 ? look_back(planning, base) : plan->revision;
     return SR_OK;
 }
 
 /* Whether incremental backups lead from revision @from to @to without a gap. */
 static bool is_connected(const struct sr_plan *plan, int64_t from, int64_t to)
 {
-    for (size_t i = 0; i < plan->changes_count && from < to; i++) {
-        const Strongroom__Manifest *said = plan->changes[i]->said;
+    for (size_t i = 0; i < plan->incremental_count && from < to; i++) {
+        const Strongroom__Manifest *said = plan->incrementals[i]->said;
         from = said->since_revision <= from && said->until_revision > from ? said->until_revision
                                                                            : from;
     }
@@ -111,9 +111,9 @@ void sr_plan_choose_base_again(struct sr_planning *planning)
     const struct sr_manifest *earliest = NULL;
     uint64_t ms = UINT64_MAX;
     for (size_t i = plan->full_count;
-         planning->wish->time_ms != 0 && ms > planning->wish->time_ms && i-- > 0;) {
+         planning->options->time_ms != 0 && ms > planning->options->time_ms && i-- > 0;) {
         const struct sr_manifest *one = plan->full[i];
-        if (!may_begin_with(planning->wish, one)) {
+        if (!may_begin_with(planning->options, one)) {
             continue;
         }
         if (one->said->until_revision < planning->from_revision ||
@@ -127,10 +127,10 @@ void sr_plan_choose_base_again(struct sr_planning *planning)
     if (earliest != NULL) {
         begin_with(planning, earliest, ms);
     }
-    if (earliest != NULL && ms > planning->wish->time_ms) {
+    if (earliest != NULL && ms > planning->options->time_ms) {
         sr_plan_note(planning->plan,
                      "no snapshot is certain to be from before %s, as clocks ran backwards: this "
                      "one may have what was written later. To stop exactly, name a revision",
-                     sr_rfc3339_text(planning->wish->time_ms, TEXT));
+                     sr_rfc3339_text(planning->options->time_ms, TEXT));
     }
 }

@@ -21,12 +21,12 @@
 static int open_newest(struct sr_planning *planning, int64_t revision, struct sr_manifest **ret,
                        struct sr_err *err)
 {
-    const struct sr_object_parts *list = planning->changes;
+    const struct sr_object_parts *list = planning->incrementals;
     int status = SR_OK;
-    for (size_t i = 1; status == SR_OK && *ret == NULL && i <= planning->changes_count &&
-                       i <= NEWEST_MAX && list[planning->changes_count - i].revision > revision;
+    for (size_t i = 1; status == SR_OK && *ret == NULL && i <= planning->incremental_count &&
+                       i <= NEWEST_MAX && list[planning->incremental_count - i].revision > revision;
          i++) {
-        status = sr_plan_open(planning, &list[planning->changes_count - i], ret, err);
+        status = sr_plan_open(planning, &list[planning->incremental_count - i], ret, err);
         if (*ret != NULL && !sr_plan_is_believed(planning, *ret)) {
             sr_manifest_free(*ret);
             *ret = NULL;
@@ -40,8 +40,8 @@ int sr_plan_look_at_newest(struct sr_planning *planning, struct sr_err *err)
     struct sr_plan *plan = planning->plan;
     struct sr_manifest *newest = NULL;
     const struct sr_manifest *last = sr_plan_last(plan);
-    if (plan->changes_count > 0) {
-        last = plan->changes[plan->changes_count - 1];
+    if (plan->incremental_count > 0) {
+        last = plan->incrementals[plan->incremental_count - 1];
     }
     int status = open_newest(planning, last->said->until_revision, &newest, err);
     last = newest != NULL ? newest : last;
@@ -70,17 +70,17 @@ static bool has_backup_of(const struct sr_plan *plan, uint64_t time_ms)
 
 bool sr_plan_is_enough(const struct sr_planning *planning)
 {
-    const struct sr_plan_wish *wish = planning->wish;
-    if (wish->time_ms == 0) {
-        return wish->revision != 0 && planning->plan->revision >= wish->revision;
+    const struct sr_restore_options *options = planning->options;
+    if (options->time_ms == 0) {
+        return options->revision != 0 && planning->plan->revision >= options->revision;
     }
-    return planning->reached_ms >= wish->time_ms || has_backup_of(planning->plan, wish->time_ms);
+    return planning->reached_ms >= options->time_ms || has_backup_of(planning->plan, options->time_ms);
 }
 
 static int check_age(const struct sr_planning *planning, struct sr_err *err)
 {
     const struct sr_plan *plan = planning->plan;
-    int64_t known = planning->wish->revision_min;
+    int64_t known = planning->options->revision_min;
     if (plan->reach_revision >= known) {
         return SR_OK;
     }
@@ -114,16 +114,16 @@ static int refuse_bound(const struct sr_plan *plan, struct sr_plan_gap gap, stru
 
 static int check_gap(struct sr_planning *planning, struct sr_plan_gap gap, struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     struct sr_plan *plan = planning->plan;
-    bool bound = wish->revision != 0 || wish->time_ms != 0;
+    bool bound = options->revision != 0 || options->time_ms != 0;
     if (gap.until == 0 || sr_plan_is_enough(planning)) {
         return SR_OK;
     }
-    if (!wish->salvage && bound && is_bridged(plan, gap)) {
+    if (!options->salvage && bound && is_bridged(plan, gap)) {
         return refuse_bound(plan, gap, err);
     }
-    if (!wish->salvage && !is_bridged(plan, gap)) {
+    if (!options->salvage && !is_bridged(plan, gap)) {
         return sr_err_set(err, SR_CORRUPT,
                           "truncated: changes between revision %" PRId64 " and revision %" PRId64
                           " are missing, although there are later ones",
@@ -137,7 +137,7 @@ static int check_gap(struct sr_planning *planning, struct sr_plan_gap gap, struc
 }
 
 /* The gap up to the next full backup, when no incremental ones lead there. */
-static struct sr_plan_gap gap_to_snapshot(const struct sr_plan *plan)
+static struct sr_plan_gap gap_to_next_full(const struct sr_plan *plan)
 {
     for (size_t i = 0; i < plan->full_count; i++) {
         if (plan->full[i]->said->until_revision > plan->revision) {
@@ -149,23 +149,23 @@ static struct sr_plan_gap gap_to_snapshot(const struct sr_plan *plan)
 
 static int check_bound(struct sr_planning *planning, struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     struct sr_plan *plan = planning->plan;
     const struct sr_manifest *last = sr_plan_last(plan);
     if (sr_plan_is_enough(planning)) {
-        plan->revision = wish->revision != 0 ? wish->revision : plan->revision;
+        plan->revision = options->revision != 0 ? options->revision : plan->revision;
         return SR_OK;
     }
-    if (wish->revision != 0) {
+    if (options->revision != 0) {
         return sr_err_set(
             err, SR_NOT_FOUND,
             "revision %" PRId64 " is not there: what is there ends at %" PRId64 " of %s",
-            wish->revision, plan->revision, sr_rfc3339_text(sr_plan_time(last), TEXT));
+            options->revision, plan->revision, sr_rfc3339_text(sr_plan_time(last), TEXT));
     }
-    if (wish->time_ms != 0) {
+    if (options->time_ms != 0) {
         sr_plan_note(plan, "nothing was shipped between %s and %s: what was written then is lost",
                      sr_rfc3339_text(sr_plan_time(last), TEXT),
-                     sr_rfc3339_text(wish->time_ms, TEXT));
+                     sr_rfc3339_text(options->time_ms, TEXT));
     }
     return SR_OK;
 }
@@ -177,7 +177,7 @@ int sr_plan_blame_unreadable(const struct sr_planning *planning, int status, str
     bool reaches = plan->step_count > 0 &&
                    (sr_plan_is_enough(planning) || planning->unreadable_revision <= plan->revision);
     bool is_lack = status == SR_CORRUPT || status == SR_NOT_FOUND || status == SR_OK;
-    if (why->status == SR_OK || planning->wish->salvage || !is_lack || reaches) {
+    if (why->status == SR_OK || planning->options->salvage || !is_lack || reaches) {
         return status;
     }
     return sr_err_set(err, why->status, "%.400s: nothing else makes up for it", why->text);
@@ -185,10 +185,10 @@ int sr_plan_blame_unreadable(const struct sr_planning *planning, int status, str
 
 int sr_plan_check(struct sr_planning *planning, struct sr_plan_gap gap, struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     int status = check_age(planning, err);
-    if (gap.until == 0 && (wish->revision != 0 || wish->time_ms != 0)) {
-        gap = gap_to_snapshot(planning->plan);
+    if (gap.until == 0 && (options->revision != 0 || options->time_ms != 0)) {
+        gap = gap_to_next_full(planning->plan);
     }
     if (status == SR_OK) {
         status = check_gap(planning, gap, err);

@@ -52,10 +52,10 @@ static uint64_t top_ms(const struct judging *judging, size_t below)
 /* The time of the backup at @at, corrected by what is known of its clock. */
 static uint64_t correct(struct judging *judging, size_t at)
 {
-    const struct sr_manifest *one = judging->plan->changes[at];
+    const struct sr_manifest *one = judging->plan->incrementals[at];
     uint64_t ms = sr_plan_time(one);
     bool was_set =
-        at > 0 && ms >= sr_plan_time(judging->plan->changes[at - 1]) + judging->behind_ms;
+        at > 0 && ms >= sr_plan_time(judging->plan->incrementals[at - 1]) + judging->behind_ms;
     if (one->said->member_id != judging->member_id || was_set) {
         judging->behind_ms = 0;
         judging->member_id = one->said->member_id;
@@ -73,8 +73,8 @@ static bool were_ahead(struct judging *judging, size_t at, uint64_t ms)
     while (is_before(ms, top_ms(judging, before))) {
         before++;
     }
-    while (behind < plan->changes_count &&
-           is_before(sr_plan_time(plan->changes[behind]), top_ms(judging, 0))) {
+    while (behind < plan->incremental_count &&
+           is_before(sr_plan_time(plan->incrementals[behind]), top_ms(judging, 0))) {
         behind++;
     }
     if (behind - at <= DOUBT * before) {
@@ -90,15 +90,15 @@ static uint64_t behind_by(const struct judging *judging, size_t at, uint64_t ms)
     const struct sr_plan *plan = judging->plan;
     uint64_t least_ms = top_ms(judging, 0) - ms;
     size_t next = at;
-    while (next < plan->changes_count &&
-           plan->changes[next]->said->member_id == judging->member_id) {
+    while (next < plan->incremental_count &&
+           plan->incrementals[next]->said->member_id == judging->member_id) {
         next++;
     }
-    if (next == plan->changes_count) {
+    if (next == plan->incremental_count) {
         return least_ms + PAUSE_MS;
     }
-    uint64_t next_ms = sr_plan_time(plan->changes[next]);
-    uint64_t last_ms = sr_plan_time(plan->changes[next - 1]) + judging->behind_ms;
+    uint64_t next_ms = sr_plan_time(plan->incrementals[next]);
+    uint64_t last_ms = sr_plan_time(plan->incrementals[next - 1]) + judging->behind_ms;
     uint64_t most_ms = next_ms > last_ms ? next_ms - last_ms : 0;
     most_ms = most_ms > least_ms ? most_ms : least_ms;
     return most_ms < least_ms + PAUSE_MS ? most_ms : least_ms + PAUSE_MS;
@@ -108,8 +108,8 @@ static uint64_t behind_by(const struct judging *judging, size_t at, uint64_t ms)
  * one before it, so its time says nothing. */
 static bool is_repeated(const struct judging *judging, size_t at)
 {
-    struct sr_manifest *const *changes = judging->plan->changes;
-    return at > 0 && changes[at]->said->until_revision <= changes[at - 1]->said->until_revision;
+    struct sr_manifest *const *incrementals = judging->plan->incrementals;
+    return at > 0 && incrementals[at]->said->until_revision <= incrementals[at - 1]->said->until_revision;
 }
 
 static void judge_time(struct judging *judging, size_t at)
@@ -120,7 +120,7 @@ static void judge_time(struct judging *judging, size_t at)
     uint64_t ms = correct(judging, at);
     if (is_before(ms, top_ms(judging, 0))) {
         judging->revision = judging->ran_backwards++ == 0
-                                ? judging->plan->changes[at]->said->until_revision
+                                ? judging->plan->incrementals[at]->said->until_revision
                                 : judging->revision;
         if (!were_ahead(judging, at, ms)) {
             uint64_t by_ms = behind_by(judging, at, ms);
@@ -136,7 +136,7 @@ static void judge_time(struct judging *judging, size_t at)
 static void settle_dropped(struct judging *judging)
 {
     uint64_t next_ms = UINT64_MAX;
-    for (size_t i = judging->plan->changes_count, left = judging->count; i-- > 0;) {
+    for (size_t i = judging->plan->incremental_count, left = judging->count; i-- > 0;) {
         if (left > 0 && judging->kept[left - 1] == i) {
             next_ms = judging->times[i].latest_ms;
             left--;
@@ -150,9 +150,9 @@ void sr_plan_judge_clocks(struct sr_planning *planning)
 {
     struct sr_plan *plan = planning->plan;
     struct judging judging = {.plan = plan};
-    judging.times = sr_calloc(plan->changes_count + 1, sizeof(*judging.times));
-    judging.kept = sr_calloc(plan->changes_count + 1, sizeof(*judging.kept));
-    for (size_t i = 0; i < plan->changes_count; i++) {
+    judging.times = sr_calloc(plan->incremental_count + 1, sizeof(*judging.times));
+    judging.kept = sr_calloc(plan->incremental_count + 1, sizeof(*judging.kept));
+    for (size_t i = 0; i < plan->incremental_count; i++) {
         judge_time(&judging, i);
     }
     settle_dropped(&judging);
@@ -171,9 +171,9 @@ uint64_t sr_plan_latest_ms(const struct sr_planning *planning, const struct sr_m
     const struct sr_plan *plan = planning->plan;
     uint64_t own_ms = sr_plan_time(full);
     uint64_t before_ms = 0;
-    for (size_t i = 0; i < plan->changes_count; i++) {
+    for (size_t i = 0; i < plan->incremental_count; i++) {
         uint64_t ms = planning->times[i].latest_ms;
-        if (plan->changes[i]->said->until_revision > full->said->until_revision) {
+        if (plan->incrementals[i]->said->until_revision > full->said->until_revision) {
             return is_before(own_ms, before_ms) || is_before(ms, own_ms) ? ms : own_ms;
         }
         before_ms = ms;

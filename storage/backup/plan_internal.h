@@ -34,13 +34,13 @@ enum sr_plan_by {
 struct sr_planning {
     struct sr_targets targets;
     struct sr_target *target; /* the first of them */
-    const struct sr_plan_wish *wish;
+    const struct sr_restore_options *options;
     struct sr_plan *plan;
     struct sr_buf listed;         /* struct sr_object_parts for the manifests of all clusters */
     struct sr_object_parts *full; /* of the chosen cluster, by sequence; points into listed */
     size_t full_count;
-    struct sr_object_parts *changes; /* likewise, by revision */
-    size_t changes_count;
+    struct sr_object_parts *incrementals; /* likewise, by revision */
+    size_t incremental_count;
     struct sr_err unreadable;    /* why the newest unreadable manifest cannot be read; 0: none */
     int64_t unreadable_revision; /* the revision in its name */
     struct sr_err foreign;       /* why the first manifest was skipped: its signer or its target */

@@ -64,7 +64,7 @@ static int by_place(const void *a, const void *b)
     if (left->kind != right->kind) {
         return left->kind < right->kind ? -1 : 1;
     }
-    if (left->kind == SR_ARCHIVE_CHANGES && left->revision != right->revision) {
+    if (left->kind == SR_ARCHIVE_INCREMENTAL && left->revision != right->revision) {
         return left->revision < right->revision ? -1 : 1;
     }
     if (left->sequence != right->sequence) {
@@ -88,8 +88,8 @@ static void count_clusters(struct sr_planning *planning)
             last = &plan->clusters[plan->cluster_count++];
             *last = (struct sr_plan_cluster){.id = list[i].cluster_id};
         }
-        last->snapshots += list[i].kind == SR_ARCHIVE_FULL ? 1 : 0;
-        last->changes += list[i].kind == SR_ARCHIVE_CHANGES ? 1 : 0;
+        last->full_backups += list[i].kind == SR_ARCHIVE_FULL ? 1 : 0;
+        last->incrementals += list[i].kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
         if (list[i].revision > last->newest_revision) {
             last->newest_revision = list[i].revision;
         }
@@ -98,12 +98,12 @@ static void count_clusters(struct sr_planning *planning)
 
 static int choose_cluster(struct sr_planning *planning, struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     struct sr_plan *plan = planning->plan;
     const char *title = sr_target_title(planning->target);
-    if (plan->cluster_count == 0 && wish->cluster_id != 0) {
+    if (plan->cluster_count == 0 && options->cluster_id != 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there is nothing of cluster %016" PRIx64, title,
-                          wish->cluster_id);
+                          options->cluster_id);
     }
     if (plan->cluster_count == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there is nothing that a cluster has shipped",
@@ -121,8 +121,8 @@ int sr_plan_list(struct sr_planning *planning, struct sr_err *err)
 {
     char prefix[24] = "";
     size_t count = 0;
-    if (planning->wish->cluster_id != 0) {
-        snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", planning->wish->cluster_id);
+    if (planning->options->cluster_id != 0) {
+        snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", planning->options->cluster_id);
     }
     int status = sr_target_list(planning->target, prefix, take_name, planning, err);
     if (status != SR_OK) {
@@ -136,11 +136,11 @@ int sr_plan_list(struct sr_planning *planning, struct sr_err *err)
     status = choose_cluster(planning, err);
     if (status == SR_OK) {
         const struct sr_plan_cluster *cluster = &planning->plan->clusters[0];
-        planning->changes = list;
-        planning->changes_count = cluster->changes;
-        planning->full = list + cluster->changes;
-        planning->full_count = cluster->snapshots;
-        sr_check(planning->changes_count + planning->full_count == count);
+        planning->incrementals = list;
+        planning->incremental_count = cluster->incrementals;
+        planning->full = list + cluster->incrementals;
+        planning->full_count = cluster->full_backups;
+        sr_check(planning->incremental_count + planning->full_count == count);
     }
     return status;
 }
@@ -211,7 +211,7 @@ int sr_plan_chain(struct sr_planning *planning, struct sr_manifest **list, size_
     struct sr_manifest_chain chain = {0};
     struct sr_err local = {0};
     int status = sr_plan_check_chains(list, count, &chain, &local);
-    if (status == SR_CORRUPT && planning->wish->salvage) {
+    if (status == SR_CORRUPT && planning->options->salvage) {
         sr_plan_note(planning->plan, "%s: each of them is taken for itself", local.text);
         return SR_OK;
     }

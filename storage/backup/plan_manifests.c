@@ -53,10 +53,10 @@ static bool is_refusal(int status)
     return status == SR_CORRUPT || status == SR_REFUSED || status == SR_FORMAT;
 }
 
-static bool is_left_out(const struct sr_plan_wish *wish, const struct sr_object_parts *parts)
+static bool is_left_out(const struct sr_restore_options *options, const struct sr_object_parts *parts)
 {
-    for (size_t i = 0; wish->salvage && i < wish->without_count; i++) {
-        if (wish->without[i].kind == parts->kind && wish->without[i].sequence == parts->sequence) {
+    for (size_t i = 0; options->salvage && i < options->without_count; i++) {
+        if (options->without[i].kind == parts->kind && options->without[i].sequence == parts->sequence) {
             return true;
         }
     }
@@ -96,10 +96,10 @@ static int open_fetched(struct sr_planning *planning, const struct sr_object_par
                         const char *name, const struct fetched *fetched, struct sr_manifest **ret,
                         struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     struct sr_bytes file = {fetched->data, fetched->size};
     struct sr_manifest_expect expect = {
-        .name = name, .cluster_id = parts->cluster_id, .target = wish->target};
+        .name = name, .cluster_id = parts->cluster_id, .target = options->target};
     int status = sr_manifest_open(file, &expect, ret, err);
     if (status != SR_REFUSED || !is_foreign(file, &expect)) {
         return status;
@@ -147,7 +147,7 @@ static int judge_manifest(struct sr_planning *planning, const struct sr_object_p
     } else {
         status = open_fetched(planning, parts, name, fetched, ret, &local);
     }
-    if (planning->wish->salvage && is_refusal(status)) {
+    if (planning->options->salvage && is_refusal(status)) {
         sr_plan_note(planning->plan, "left out: %s", local.text);
         planning->plan->left_out++;
         return SR_OK;
@@ -159,7 +159,7 @@ static int judge_manifest(struct sr_planning *planning, const struct sr_object_p
 static int open_one(struct sr_planning *planning, const struct sr_object_parts *parts,
                     struct fetched *fetched, struct sr_manifest **ret, struct sr_err *err)
 {
-    if (is_left_out(planning->wish, parts)) {
+    if (is_left_out(planning->options, parts)) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
         name_of(parts, name);
         sr_plan_note(planning->plan, "left out: what belongs to %s is damaged", name);
@@ -188,7 +188,7 @@ static int fetch_ahead(void *arg, struct sr_target *target, size_t index, struct
 {
     struct batch *batch = arg;
     struct fetched *fetched = &batch->fetched[index];
-    if (is_left_out(batch->planning->wish, &batch->list[index]) ||
+    if (is_left_out(batch->planning->options, &batch->list[index]) ||
         atomic_load(&batch->bytes) > BATCH_BYTES_MAX) {
         return SR_OK;
     }
@@ -209,9 +209,9 @@ static size_t batch_max(const struct sr_planning *planning)
 /* Whether, by its name, this incremental backup is the last one that is needed. */
 static bool may_be_last(const struct sr_planning *planning, const struct sr_object_parts *parts)
 {
-    const struct sr_plan_wish *wish = planning->wish;
-    return parts->kind == SR_ARCHIVE_CHANGES && wish->revision != 0 && !planning->is_vouching &&
-           parts->revision >= wish->revision;
+    const struct sr_restore_options *options = planning->options;
+    return parts->kind == SR_ARCHIVE_INCREMENTAL && options->revision != 0 && !planning->is_vouching &&
+           parts->revision >= options->revision;
 }
 
 static size_t batch_size(const struct sr_planning *planning, const struct sr_object_parts *list,

@@ -37,15 +37,15 @@ static bool is_same(const uint8_t a[SR_SIGNING_BYTES], const uint8_t b[SR_SIGNIN
     return memcmp(a, b, SR_SIGNING_BYTES) == 0;
 }
 
-static bool is_asked_for_one(const struct sr_plan_wish *wish)
+static bool is_asked_for_one(const struct sr_restore_options *options)
 {
-    return wish->public_key != NULL || wish->signed_by != NULL;
+    return options->public_key != NULL || options->signed_by != NULL;
 }
 
-static bool is_asked_for(const struct sr_plan_wish *wish, const uint8_t key[SR_SIGNING_BYTES])
+static bool is_asked_for(const struct sr_restore_options *options, const uint8_t key[SR_SIGNING_BYTES])
 {
-    return (wish->public_key == NULL || is_same(wish->public_key, key)) &&
-           (wish->signed_by == NULL || sr_fingerprint_matches(wish->signed_by, key));
+    return (options->public_key == NULL || is_same(options->public_key, key)) &&
+           (options->signed_by == NULL || sr_fingerprint_matches(options->signed_by, key));
 }
 
 static const struct known_key *find_key(const struct sr_planning *planning,
@@ -83,10 +83,10 @@ static void add_line(struct sr_planning *planning, const struct sr_manifest *man
 }
 
 /* The newest by who was asked for; NULL: there is none. */
-static const struct sr_manifest *find_asked_for(const struct sr_plan_wish *wish,
+static const struct sr_manifest *find_asked_for(const struct sr_restore_options *options,
                                                 struct sr_manifest *const *list, size_t count)
 {
-    while (count > 0 && !is_asked_for(wish, list[count - 1]->public_key)) {
+    while (count > 0 && !is_asked_for(options, list[count - 1]->public_key)) {
         count--;
     }
     return count > 0 ? list[count - 1] : NULL;
@@ -137,16 +137,16 @@ static int check_line(const struct sr_manifest *signer, struct sr_manifest *cons
 int sr_plan_choose_signer(struct sr_planning *planning, struct sr_manifest *const *list,
                           size_t count, struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     const struct sr_manifest *signer = count == 0               ? NULL
-                                       : is_asked_for_one(wish) ? find_asked_for(wish, list, count)
+                                       : is_asked_for_one(options) ? find_asked_for(options, list, count)
                                                                 : find_last(list, count);
     if (signer == NULL) {
         return SR_OK; /* all are by strangers */
     }
     add_line(planning, signer, SR_PLAN_BY_FORMER);
     sr_fingerprint(signer->public_key, planning->plan->fingerprint);
-    return is_asked_for_one(wish) ? SR_OK : check_line(signer, list, count, err);
+    return is_asked_for_one(options) ? SR_OK : check_line(signer, list, count, err);
 }
 
 /* A key that has signed changes, and no snapshot that is there: the last one in line vouches for
@@ -154,7 +154,7 @@ int sr_plan_choose_signer(struct sr_planning *planning, struct sr_manifest *cons
 static bool is_next(struct sr_planning *planning, const struct sr_manifest *manifest)
 {
     char by[SR_FINGERPRINT_CHARS + 1];
-    if (planning->keys.size == 0 || is_asked_for_one(planning->wish) ||
+    if (planning->keys.size == 0 || is_asked_for_one(planning->options) ||
         !sr_signers_have(manifest, planning->last_key)) {
         return false;
     }
@@ -184,7 +184,7 @@ int sr_plan_refuse_stranger(const struct sr_planning *planning, const struct sr_
 static int say_why(const struct sr_planning *planning, const struct sr_manifest *manifest,
                    struct sr_err *err)
 {
-    const struct sr_plan_wish *wish = planning->wish;
+    const struct sr_restore_options *options = planning->options;
     const struct known_key *known = find_key(planning, manifest->public_key);
     const char *object = manifest->said->object;
     char by[SR_FINGERPRINT_CHARS + 1];
@@ -197,11 +197,11 @@ static int say_why(const struct sr_planning *planning, const struct sr_manifest 
             "that was signed since leads to it",
             object, by);
     }
-    if (wish->public_key != NULL) {
-        sr_fingerprint(wish->public_key, wanted);
+    if (options->public_key != NULL) {
+        sr_fingerprint(options->public_key, wanted);
     }
     return sr_err_set(err, SR_REFUSED, "%s: foreign: it is signed by %s, not by %.80s", object, by,
-                      wish->signed_by != NULL ? wish->signed_by : wanted);
+                      options->signed_by != NULL ? options->signed_by : wanted);
 }
 
 /* Who has an old fingerprint on paper gets what a removed member could have made. */

@@ -85,7 +85,7 @@ static void begin_test(struct testing *testing)
 static int plan_once(struct testing *testing, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = testing->options;
-    struct sr_plan_wish wish = {.cluster_id = options->cluster_id,
+    struct sr_restore_options plan_options = {.cluster_id = options->cluster_id,
                                 .signed_by = options->fingerprint,
                                 .public_key = options->public_key,
                                 .target = options->target_name,
@@ -93,7 +93,7 @@ static int plan_once(struct testing *testing, struct sr_err *err)
     tell_progress(testing, "looking at what is there", 0, 0);
     sr_plan_free(testing->plan);
     testing->plan = NULL;
-    return sr_plan_make(options->target, &wish, &testing->plan, err);
+    return sr_plan_make(options->target, &plan_options, &testing->plan, err);
 }
 
 static int check_base(struct testing *testing, struct sr_err *err)
@@ -193,7 +193,7 @@ static int restore(struct testing *testing, struct sr_err *err)
     }
     tested->said.revision = result.staged.revision;
     tested->said.changes_sequence =
-        last->said->kind == SR_ARCHIVE_CHANGES ? last->said->sequence : 0;
+        last->said->kind == SR_ARCHIVE_INCREMENTAL ? last->said->sequence : 0;
     set_bytes(&tested->said.state_hash, tested->state_hash, result.keyed_state,
               sizeof(result.keyed_state));
     tested->versions = result.staged.versions;

@@ -17,7 +17,7 @@ bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SI
     const uint8_t *next = manifest->public_key;
     for (size_t i = manifest->said->n_former_keys; i > 0; i--) {
         const Strongroom__FormerKey *former = manifest->said->former_keys[i - 1];
-        if (!sr_succession_holds(former->public_key.data, former->signature.data, next)) {
+        if (!sr_rotation_chain_verify(former->public_key.data, former->signature.data, next)) {
             return false;
         }
         if (memcmp(former->public_key.data, key, SR_SIGNING_BYTES) == 0) {
@@ -28,41 +28,41 @@ bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SI
     return false;
 }
 
-/* How many signed before @signer, as far as @record knows. */
-static size_t count_before(const Strongroom__OffsiteRecord *record,
+/* How many signed before @signer, as far as @catalog knows. */
+static size_t count_before(const Strongroom__OffsiteRecord *catalog,
                            const uint8_t signer[SR_SIGNING_BYTES])
 {
     size_t count = 0;
-    while (count < record->n_former &&
-           memcmp(record->former[count]->public_key.data, signer, SR_SIGNING_BYTES) != 0) {
+    while (count < catalog->n_former &&
+           memcmp(catalog->former[count]->public_key.data, signer, SR_SIGNING_BYTES) != 0) {
         count++; /* up to the signer, if the secret was drawn anew since the archive was begun */
     }
     return count;
 }
 
-void sr_signers_tell(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *record,
+void sr_signers_tell(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES])
 {
     Strongroom__Manifest *manifest = &draft->manifest;
     size_t max =
-        manifest->kind == SR_ARCHIVE_FULL ? SR_BACKUP_FORMER_MAX : SR_BACKUP_FORMER_OF_CHANGES_MAX;
-    size_t before = count_before(record, signer);
+        manifest->kind == SR_ARCHIVE_FULL ? SR_BACKUP_RETIRED_KEYS_MAX : SR_INCREMENTAL_RETIRED_KEYS_MAX;
+    size_t before = count_before(catalog, signer);
     size_t first = before > max ? before - max : 0;
-    sr_check(record->n_former <= SR_BACKUP_FORMER_MAX);
+    sr_check(catalog->n_former <= SR_BACKUP_RETIRED_KEYS_MAX);
     for (size_t i = first; i < before; i++) {
         Strongroom__FormerKey *former = &draft->former[i - first];
         strongroom__former_key__init(former);
-        former->public_key = record->former[i]->public_key;
-        former->signature = record->former[i]->signature;
+        former->public_key = catalog->former[i]->public_key;
+        former->signature = catalog->former[i]->signature;
         draft->former_list[i - first] = former;
     }
     manifest->n_former_keys = before - first;
     manifest->former_keys = draft->former_list;
     for (size_t i = 0;
-         manifest->kind == SR_ARCHIVE_FULL && manifest->n_former_keys > 0 && i < record->n_chain;
+         manifest->kind == SR_ARCHIVE_FULL && manifest->n_former_keys > 0 && i < catalog->n_chain;
          i++) {
-        const Strongroom__OffsiteChain *chain = record->chain[i];
-        if (chain->kind == SR_ARCHIVE_CHANGES && strcmp(chain->target, manifest->target) == 0) {
+        const Strongroom__OffsiteChain *chain = catalog->chain[i];
+        if (chain->kind == SR_ARCHIVE_INCREMENTAL && strcmp(chain->target, manifest->target) == 0) {
             manifest->changes_sha256 = chain->last_manifest_sha256; /* empty: there are none yet */
         }
     }

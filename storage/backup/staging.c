@@ -162,10 +162,10 @@ int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *he
         return sr_err_prefix(err, "stage an archive");
     }
     sr_archive_check_begin(&staged->check, header);
-    staged->phase = header->kind == SR_ARCHIVE_FULL ? SR_STAGED_FULL : SR_STAGED_CHANGES;
+    staged->phase = header->kind == SR_ARCHIVE_FULL ? SR_STAGED_FULL : SR_STAGED_INCREMENTAL;
     staged->base = staged->state.revision;
     staged->added = false;
-    staged->mark = (struct sr_archive_mark){0};
+    staged->mark = (struct sr_time_marker){0};
     return SR_OK;
 }
 
@@ -199,7 +199,7 @@ static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *c
     }
     if (status == SR_OK) {
         status = staged->phase == SR_STAGED_FULL ? put_full(staged, chunk, err)
-                                                 : sr_staged_put_changes(staged, chunk, err);
+                                                 : sr_staged_put_incremental(staged, chunk, err);
     }
     if (status == SR_OK) {
         staged->check = check;
@@ -212,7 +212,7 @@ int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chun
 {
     int status;
 
-    if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_CHANGES) {
+    if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_INCREMENTAL) {
         return sr_err_set(err, SR_CLOSED, "stage an archive: none was begun, or it has failed");
     }
     status = put_chunk(staged, chunk, err);
@@ -237,7 +237,7 @@ int sr_staged_end(struct sr_staged *staged, struct sr_err *err)
 {
     int status = SR_OK;
 
-    if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_CHANGES) {
+    if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_INCREMENTAL) {
         return sr_err_set(err, SR_CLOSED, "stage an archive: none was begun, or it has failed");
     }
     if (!staged->check.ended) {
@@ -246,7 +246,7 @@ int sr_staged_end(struct sr_staged *staged, struct sr_err *err)
     if (staged->phase == SR_STAGED_FULL) {
         end_full(staged);
     } else {
-        status = sr_staged_end_changes(staged, err);
+        status = sr_staged_end_incremental(staged, err);
     }
     staged->phase = status == SR_OK ? SR_STAGED_READY : SR_STAGED_FAILED;
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");

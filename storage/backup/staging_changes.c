@@ -176,9 +176,9 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
 
 /* A restore that stops within an archive still takes all its entries: what they tell has happened.
  * After a gap it takes none, but goes on with the records. The plan tells of that. */
-static void begin_audit(struct sr_staged *staged, const struct sr_changes_header *header)
+static void begin_audit(struct sr_staged *staged, const struct sr_incremental_header *header)
 {
-    const struct sr_changes_info *info = &header->info;
+    const struct sr_incremental_info *info = &header->info;
     uint64_t head = staged->state.audit.head.number;
     bool is_newer = info->audit.head.number > head;
 
@@ -214,8 +214,8 @@ static void pass_mark(struct sr_staged *staged)
 static int put_mark(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     uint64_t bound = staged->options.until_ms;
-    struct sr_archive_mark mark;
-    int status = sr_changes_mark_unpack(data, &mark, err);
+    struct sr_time_marker mark;
+    int status = sr_time_marker_unpack(data, &mark, err);
 
     if (status != SR_OK) {
         return status;
@@ -231,23 +231,23 @@ static int put_mark(struct sr_staged *staged, struct sr_bytes data, struct sr_er
     return SR_OK;
 }
 
-int sr_staged_put_changes(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                           struct sr_err *err)
 {
-    struct sr_changes_header header = {0};
+    struct sr_incremental_header header = {0};
     int status = SR_OK;
 
-    sr_check(staged->phase == SR_STAGED_CHANGES);
+    sr_check(staged->phase == SR_STAGED_INCREMENTAL);
     switch ((int)chunk->data.data[0]) {
-    case SR_CHANGES_HEADER:
-        status = sr_changes_header_unpack(chunk->data, &header, err);
-        staged->changes = header.info;
+    case SR_INCREMENTAL_HEADER:
+        status = sr_incremental_header_unpack(chunk->data, &header, err);
+        staged->incremental = header.info;
         begin_audit(staged, &header);
         break;
     case SR_SNAPSHOT_AUDIT:
         status = put_audit(staged, chunk->data, err);
         break;
-    case SR_CHANGES_MARK:
+    case SR_INCREMENTAL_MARKER:
         status = put_mark(staged, chunk->data, err);
         break;
     case SR_SNAPSHOT_LEASES:
@@ -269,21 +269,21 @@ int sr_staged_put_changes(struct sr_staged *staged, const struct sr_snapshot_chu
  * version, such as compactions. */
 static void take_point(struct sr_staged *staged)
 {
-    const struct sr_changes_info *changes = &staged->changes;
+    const struct sr_incremental_info *incremental = &staged->incremental;
     struct sr_state *state = &staged->state;
 
-    state->applied_index = changes->index;
-    state->term = changes->term;
-    if (changes->compact_revision > state->compact_revision) {
-        state->compact_revision = changes->compact_revision;
+    state->applied_index = incremental->index;
+    state->term = incremental->term;
+    if (incremental->compact_revision > state->compact_revision) {
+        state->compact_revision = incremental->compact_revision;
     }
-    staged->original = changes->at_point;
-    if (changes->at_point) {
-        memcpy(state->hash, changes->state_hash, sizeof(state->hash));
+    staged->original = incremental->at_point;
+    if (incremental->at_point) {
+        memcpy(state->hash, incremental->state_hash, sizeof(state->hash));
     }
 }
 
-int sr_staged_end_changes(struct sr_staged *staged, struct sr_err *err)
+int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
 {
     int status = end_link(staged, err);
 

@@ -17,7 +17,7 @@ enum sr_staged_phase {
     SR_STAGED_EMPTY,   /* waits for a full backup */
     SR_STAGED_FULL,    /* inside a full backup */
     SR_STAGED_READY,   /* between two archives */
-    SR_STAGED_CHANGES, /* inside an incremental backup */
+    SR_STAGED_INCREMENTAL, /* inside an incremental backup */
     SR_STAGED_FAILED
 };
 
@@ -43,8 +43,8 @@ struct sr_staged {
     EVP_MD_CTX *sum;            /* over all versions, as they were put */
 
     /* The incremental backup that is being put. */
-    struct sr_changes_info changes;
-    struct sr_archive_mark mark;
+    struct sr_incremental_info incremental;
+    struct sr_time_marker mark;
     bool takes_audit; /* its audit entries go on where ours end */
     int64_t base;     /* the last revision before this archive */
     bool stopped;     /* the bound is reached; never reset */
@@ -57,9 +57,9 @@ struct sr_staged {
 };
 
 /* staging_changes.c: the next chunk of an incremental backup. */
-int sr_staged_put_changes(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                           struct sr_err *err);
-int sr_staged_end_changes(struct sr_staged *staged, struct sr_err *err);
+int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err);
 /* Add @size bytes of packed versions to the sum. SR_CRYPTO. */
 int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struct sr_err *err);
 

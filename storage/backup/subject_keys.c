@@ -93,7 +93,7 @@ static int seal_plain(const char *name, const struct sr_archive_keyring *ring, s
 }
 
 static int sign(const char *name, const struct sr_buf *wrapped,
-                const struct sr_archive_secret *secret, const Strongroom__OffsiteRecord *catalogue,
+                const struct sr_backup_secret *secret, const Strongroom__OffsiteRecord *catalog,
                 struct sr_buf *file, struct sr_err *err)
 {
     struct sr_manifest_draft signers = {.manifest = STRONGROOM__MANIFEST__INIT};
@@ -107,7 +107,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
         return status;
     }
     signers.manifest.kind = SR_ARCHIVE_FULL;
-    sr_signers_tell(&signers, catalogue, secret->public_key);
+    sr_signers_tell(&signers, catalog, secret->public_key);
     (void)snprintf(object, sizeof(object), "%s", name);
     said.object = object;
     said.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
@@ -124,13 +124,13 @@ static int sign(const char *name, const struct sr_buf *wrapped,
 }
 
 int sr_object_encrypt(const char *name, const struct sr_archive_keyring *ring,
-                      const Strongroom__OffsiteRecord *catalogue, struct sr_buf *file,
+                      const Strongroom__OffsiteRecord *catalog, struct sr_buf *file,
                       struct sr_err *err)
 {
     struct sr_buf wrapped = {0};
     int status = seal_plain(name, ring, file, &wrapped, err);
     if (status == SR_OK) {
-        status = sign(name, &wrapped, ring->secret, catalogue, file, err);
+        status = sign(name, &wrapped, ring->secret, catalog, file, err);
     }
     sr_buf_close(&wrapped);
     return status;
@@ -139,11 +139,11 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *ring,
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureRecord *record, struct sr_subjects *table,
                          const struct sr_archive_keyring *ring,
-                         const Strongroom__OffsiteRecord *catalogue, struct sr_buf *ret_file,
+                         const Strongroom__OffsiteRecord *catalog, struct sr_buf *ret_file,
                          struct sr_err *err)
 {
     int status = pack_plain(name->point, *record, table, ret_file, err);
-    return status == SR_OK ? sr_object_encrypt(name->text, ring, catalogue, ret_file, err) : status;
+    return status == SR_OK ? sr_object_encrypt(name->text, ring, catalog, ret_file, err) : status;
 }
 
 /* ---- Opening ---- */
@@ -158,7 +158,7 @@ static bool is_trusted(const Strongroom__SubjectKeys *said, const uint8_t signer
     memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
     for (size_t i = 0; i < said->n_former_keys; i++) {
         const Strongroom__FormerKey *former = said->former_keys[i];
-        if (i == SR_BACKUP_FORMER_MAX || former->public_key.len != SR_SIGNING_BYTES ||
+        if (i == SR_BACKUP_RETIRED_KEYS_MAX || former->public_key.len != SR_SIGNING_BYTES ||
             former->signature.len != SR_SIGNATURE_BYTES) {
             return false;
         }

@@ -48,18 +48,18 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
 /* Encrypt and sign @file in place, as the object @name. Segments of the audit log (audit_segment.h)
  * share this format. SR_CRYPTO. */
 int sr_object_encrypt(const char *name, const struct sr_archive_keyring *ring,
-                      const Strongroom__OffsiteRecord *catalogue, struct sr_buf *file,
+                      const Strongroom__OffsiteRecord *catalog, struct sr_buf *file,
                       struct sr_err *err);
 /* In place of a fingerprint, for a caller that authenticates the content by a trusted hash. */
 extern const char SR_OBJECT_ANY_SIGNER[];
 
 /* Make the object @name of @record and @table, for the keys of @ring, in the empty @ret_file, which
- * the caller wipes. @catalogue says who signed before. SR_REFUSED: as sr_subjects_pack. SR_CRYPTO.
+ * the caller wipes. @catalog says who signed before. SR_REFUSED: as sr_subjects_pack. SR_CRYPTO.
  */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureRecord *record, struct sr_subjects *table,
                          const struct sr_archive_keyring *ring,
-                         const Strongroom__OffsiteRecord *catalogue, struct sr_buf *ret_file,
+                         const Strongroom__OffsiteRecord *catalog, struct sr_buf *ret_file,
                          struct sr_err *err);
 /* Check that @file is the object @name, signed by the key with @fingerprint or by one that has
  * followed it. With @ring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive secret

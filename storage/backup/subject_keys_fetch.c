@@ -124,8 +124,8 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     for (size_t i = 0; i < plan->full_count; i++) {
         sr_subject_keys_need(&needed, plan->full[i]->said->subject_keys);
     }
-    for (size_t i = 0; i < plan->changes_count; i++) {
-        sr_subject_keys_need(&needed, plan->changes[i]->said->subject_keys);
+    for (size_t i = 0; i < plan->incremental_count; i++) {
+        sr_subject_keys_need(&needed, plan->incrementals[i]->said->subject_keys);
     }
     if (needed.point.epoch == 0) {
         return SR_OK;

@@ -23,7 +23,7 @@ struct verifying {
     const struct sr_verify *verify;
     struct sr_verified *verified;
     struct sr_planning planning;
-    struct sr_plan_wish wish;
+    struct sr_restore_options options;
     struct sr_subject_keys_name needed;
     struct sr_manifest **list; /* that are being checked */
     size_t count;              /* that are opened */
@@ -68,8 +68,8 @@ static void count(struct verifying *verifying, const struct sr_manifest *manifes
     if (fault != NULL) {
         verified->faults++;
     } else {
-        verified->snapshots += said->kind == SR_ARCHIVE_FULL ? 1 : 0;
-        verified->changes += said->kind == SR_ARCHIVE_CHANGES ? 1 : 0;
+        verified->full_backups += said->kind == SR_ARCHIVE_FULL ? 1 : 0;
+        verified->incrementals += said->kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
         verified->bytes += said->size;
         verified->versions += looked_into ? said->versions : 0;
         verified->closed += looked_into || verifying->verify->key == NULL ? 0 : 1;
@@ -131,7 +131,7 @@ static void judge_signers(struct verifying *verifying, struct sr_manifest *const
     if (planning->keys.size == 0) {
         (void)sr_plan_choose_signer(planning, list, number, err);
     }
-    for (size_t i = 0; verifying->wish.signed_by == NULL && err->status == SR_OK && i < number;
+    for (size_t i = 0; verifying->options.signed_by == NULL && err->status == SR_OK && i < number;
          i++) {
         if (sr_plan_by(planning, list[i]) == SR_PLAN_BY_STRANGER) {
             (void)sr_plan_refuse_stranger(planning, list[i], err);
@@ -187,7 +187,7 @@ static void check_chains(struct verifying *verifying, bool is_oldest)
 
 /* ---- All of it ---- */
 
-static int verify_snapshots(struct verifying *verifying, struct sr_err *err)
+static int verify_full_backups(struct verifying *verifying, struct sr_err *err)
 {
     struct sr_planning *planning = &verifying->planning;
     verifying->list = sr_calloc(planning->full_count + 1, sizeof(struct sr_manifest *));
@@ -231,18 +231,18 @@ static void leave_out(struct verifying *verifying, const struct sr_manifest *kep
     }
 }
 
-static int verify_changes(struct verifying *verifying, struct sr_err *err)
+static int verify_incrementals(struct verifying *verifying, struct sr_err *err)
 {
     struct sr_planning *planning = &verifying->planning;
     size_t slice_max = verifying->verify->slice == 0 ? SLICE : verifying->verify->slice;
-    size_t left = planning->changes_count;
+    size_t left = planning->incremental_count;
     int status = SR_OK;
     verifying->list = sr_calloc(slice_max + 1, sizeof(struct sr_manifest *));
     while (status == SR_OK && left > 0) {
         const struct sr_manifest *kept = verifying->count > 0 ? verifying->list[0] : NULL;
         size_t slice = left < slice_max ? left : slice_max;
         left -= slice;
-        status = open_manifests(verifying, planning->changes + left, slice, err);
+        status = open_manifests(verifying, planning->incrementals + left, slice, err);
         if (status == SR_OK && verifying->count > 0) {
             size_t fresh = verifying->count;
             check_chains(verifying, left == 0);
@@ -260,7 +260,7 @@ static int verify_changes(struct verifying *verifying, struct sr_err *err)
 static void check_age(struct verifying *verifying)
 {
     char text[SR_ERR_TEXT_MAX];
-    int64_t known = verifying->verify->wish.revision_min;
+    int64_t known = verifying->verify->options.revision_min;
     if (verifying->reach < known) {
         (void)snprintf(text, sizeof(text),
                        "stale: all that is there ends at revision %lld, and %lld is known to have "
@@ -290,22 +290,22 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
 {
     struct verifying verifying = {.verify = verify,
                                   .verified = ret,
-                                  .wish = {.cluster_id = verify->wish.cluster_id,
-                                           .signed_by = verify->wish.signed_by,
-                                           .target = verify->wish.target,
+                                  .options = {.cluster_id = verify->options.cluster_id,
+                                           .signed_by = verify->options.signed_by,
+                                           .target = verify->options.target,
                                            .salvage = true},
                                   .lock = PTHREAD_MUTEX_INITIALIZER};
     *ret = (struct sr_verified){.plan = sr_zalloc(sizeof(struct sr_plan))};
     verifying.planning = (struct sr_planning){.targets = verify->targets,
                                               .target = verify->targets.list[0],
-                                              .wish = &verifying.wish,
+                                              .options = &verifying.options,
                                               .plan = ret->plan};
     int status = sr_plan_list(&verifying.planning, err);
     if (status == SR_OK) {
-        status = verify_snapshots(&verifying, err);
+        status = verify_full_backups(&verifying, err);
     }
     if (status == SR_OK) {
-        status = verify_changes(&verifying, err);
+        status = verify_incrementals(&verifying, err);
     }
     if (status == SR_OK && verifying.needed.point.epoch > 0) {
         status = verify_subject_keys(&verifying, err);
@@ -314,7 +314,7 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
         check_age(&verifying);
     }
     ret->faults += ret->plan->left_out + ret->plan->unreadable;
-    if (ret->snapshots + ret->changes == 0) { /* other clusters may use the target too, but this one
+    if (ret->full_backups + ret->incrementals == 0) { /* other clusters may use the target too, but this one
                                                * must be there */
         ret->faults += ret->plan->foreign;
     }

@@ -21,7 +21,7 @@
 struct sr_verify {
     struct sr_targets targets; /* one archive at a time for each */
     /* Only cluster_id, signed_by, target and revision_min are used. */
-    struct sr_plan_wish wish;
+    struct sr_restore_options options;
     const struct sr_recovery_private *key; /* NULL: compare digests only */
     struct sr_subject_source subjects;
     size_t slice;                /* incremental manifests read at a time; 0: 4096, some 40 MB */
@@ -36,8 +36,8 @@ struct sr_verified {
     /* Clusters, and notes about refused manifests, broken chains and missing archives. Free it with
      * sr_plan_free, also after a failure. */
     struct sr_plan *plan;
-    uint64_t snapshots; /* good full backups */
-    uint64_t changes;   /* good incremental backups */
+    uint64_t full_backups; /* good full backups */
+    uint64_t incrementals;   /* good incremental backups */
     uint64_t bytes;     /* of both */
     uint64_t versions;  /* in good archives that were decrypted */
     uint64_t closed;    /* good archives that @key does not decrypt */

@@ -263,7 +263,7 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     export.cipher = sr_subject_cipher_new(sr_store_subjects(store));
     export.erasure = sr_part_published(store, SR_PART_ERASURE);
     int status = EVP_DigestInit_ex(export.digest, EVP_sha256(), NULL) == 1
-                     ? sr_snapshot_reader_open_bare(store, 0, &export.reader, err)
+                     ? sr_snapshot_reader_open_backup(store, 0, &export.reader, err)
                      : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     if (status == SR_OK) {
         status = write_file(&export, err);

@@ -137,7 +137,7 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
     struct hashing hashing = {.store = store, .result = ret};
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open_bare(store, 0, &reader, err);
+    int status = sr_snapshot_reader_open_backup(store, 0, &reader, err);
     while (status == SR_OK && !chunk.last) {
         status = atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "it is to stop")
                                        : sr_snapshot_reader_next(reader, &chunk, err);

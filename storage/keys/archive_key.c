@@ -37,10 +37,10 @@ enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
 
 /* ---- The archive secret ---- */
 
-int sr_archive_secret_unpack(const uint8_t packed[SR_ARCHIVE_SECRET_BYTES],
-                             struct sr_archive_secret **ret, struct sr_err *err)
+int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
+                             struct sr_backup_secret **ret, struct sr_err *err)
 {
-    struct sr_archive_secret *secret = sr_secret_alloc(sizeof(*secret));
+    struct sr_backup_secret *secret = sr_secret_alloc(sizeof(*secret));
     uint8_t id[SR_KEY_BYTES];
     memcpy(secret->signing_seed, packed, SR_SIGNING_BYTES);
     memcpy(secret->kek, packed + SR_SIGNING_BYTES, SR_KEY_BYTES);
@@ -50,7 +50,7 @@ int sr_archive_secret_unpack(const uint8_t packed[SR_ARCHIVE_SECRET_BYTES],
                          sr_bytes_of(KEK_ID_LABEL), id, err);
     }
     if (status != SR_OK) {
-        sr_archive_secret_free(secret);
+        sr_backup_secret_free(secret);
         return sr_err_prefix(err, "archive secret");
     }
     memcpy(secret->kek_id, id, SR_KEY_ID_BYTES);
@@ -58,23 +58,23 @@ int sr_archive_secret_unpack(const uint8_t packed[SR_ARCHIVE_SECRET_BYTES],
     return SR_OK;
 }
 
-int sr_archive_secret_draw(struct sr_archive_secret **ret, struct sr_err *err)
+int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err)
 {
-    uint8_t packed[SR_ARCHIVE_SECRET_BYTES];
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
     sr_random_bytes(packed, sizeof(packed));
-    int status = sr_archive_secret_unpack(packed, ret, err);
+    int status = sr_backup_secret_unpack(packed, ret, err);
     sr_secret_wipe(packed, sizeof(packed));
     return status;
 }
 
-void sr_archive_secret_pack(const struct sr_archive_secret *secret,
-                            uint8_t out[SR_ARCHIVE_SECRET_BYTES])
+void sr_backup_secret_pack(const struct sr_backup_secret *secret,
+                            uint8_t out[SR_BACKUP_SECRET_BYTES])
 {
     memcpy(out, secret->signing_seed, SR_SIGNING_BYTES);
     memcpy(out + SR_SIGNING_BYTES, secret->kek, SR_KEY_BYTES);
 }
 
-void sr_archive_secret_free(struct sr_archive_secret *secret)
+void sr_backup_secret_free(struct sr_backup_secret *secret)
 {
     sr_secret_free(secret, sizeof(*secret));
 }
@@ -99,7 +99,7 @@ static int make_info(struct info *info, const char *label, struct sr_bytes conte
 
 /* The key that wraps for the cluster. The caller wipes @ret_key, here and in the next two
  * functions. */
-static int cluster_key(const struct sr_archive_secret *secret, const uint8_t salt[SALT_BYTES],
+static int cluster_key(const struct sr_backup_secret *secret, const uint8_t salt[SALT_BYTES],
                        struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
     struct info info;
@@ -147,7 +147,7 @@ static int seal_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
     return status;
 }
 
-static int wrap_cluster(const struct sr_archive_secret *secret, const uint8_t dek[SR_KEY_BYTES],
+static int wrap_cluster(const struct sr_backup_secret *secret, const uint8_t dek[SR_KEY_BYTES],
                         struct sr_bytes context, uint8_t entry[ENTRY_BYTES], struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];

@@ -30,11 +30,11 @@
 
 #define SR_SIGNING_BYTES        32 /* size of an Ed25519 seed and of a public key */
 #define SR_KEY_ID_BYTES         8
-#define SR_ARCHIVE_SECRET_BYTES 64
+#define SR_BACKUP_SECRET_BYTES 64
 
 /* ---- The archive secret ---- */
 
-struct sr_archive_secret {
+struct sr_backup_secret {
     uint8_t signing_seed[SR_SIGNING_BYTES];
     uint8_t kek[SR_KEY_BYTES];
     /* Public, derived from the above. */
@@ -43,14 +43,14 @@ struct sr_archive_secret {
 };
 
 /* Draw a new secret, or rebuild one from its packed bytes (seed, then KEK). Release it with
- * sr_archive_secret_free. SR_CRYPTO. */
-int sr_archive_secret_draw(struct sr_archive_secret **ret, struct sr_err *err);
-int sr_archive_secret_unpack(const uint8_t packed[SR_ARCHIVE_SECRET_BYTES],
-                             struct sr_archive_secret **ret, struct sr_err *err);
+ * sr_backup_secret_free. SR_CRYPTO. */
+int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err);
+int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
+                             struct sr_backup_secret **ret, struct sr_err *err);
 /* The caller wipes @out. */
-void sr_archive_secret_pack(const struct sr_archive_secret *secret,
-                            uint8_t out[SR_ARCHIVE_SECRET_BYTES]);
-void sr_archive_secret_free(struct sr_archive_secret *secret); /* wipes; NULL is fine */
+void sr_backup_secret_pack(const struct sr_backup_secret *secret,
+                            uint8_t out[SR_BACKUP_SECRET_BYTES]);
+void sr_backup_secret_free(struct sr_backup_secret *secret); /* wipes; NULL is fine */
 
 /* The text that people compare: "SHA256:" and 64 hexadecimal digits, the SHA-256 of an Ed25519
  * public key. */
@@ -113,7 +113,7 @@ int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret,
 
 /* ---- Wrapping the key of an archive ---- */
 
-enum sr_archive_kind { SR_ARCHIVE_FULL = 'F', SR_ARCHIVE_CHANGES = 'C' };
+enum sr_archive_kind { SR_ARCHIVE_FULL = 'F', SR_ARCHIVE_INCREMENTAL = 'C' };
 
 #define SR_ARCHIVE_ID_BYTES      16
 #define SR_ARCHIVE_CONTEXT_BYTES 112 /* the fixed, public part of the header */
@@ -137,7 +137,7 @@ struct sr_archive_keys {
 
 /* The keys to wrap for when writing, or to open with when reading. All are borrowed. */
 struct sr_archive_keyring {
-    const struct sr_archive_secret *secret;             /* NULL: not with the cluster's keys */
+    const struct sr_backup_secret *secret;             /* NULL: not with the cluster's keys */
     const struct sr_recovery_public *recovery;          /* for writing */
     size_t recovery_count;                              /* at most SR_RECOVERY_KEYS_MAX */
     const struct sr_recovery_private *recovery_private; /* for reading; NULL: none */

@@ -17,7 +17,7 @@ static struct message message_of(const uint8_t next[SR_SIGNING_BYTES])
     return message;
 }
 
-int sr_succession_sign(const uint8_t seed[SR_SIGNING_BYTES], const uint8_t next[SR_SIGNING_BYTES],
+int sr_rotation_chain_sign(const uint8_t seed[SR_SIGNING_BYTES], const uint8_t next[SR_SIGNING_BYTES],
                        uint8_t ret_signature[SR_SIGNATURE_BYTES], struct sr_err *err)
 {
     const struct message message = message_of(next);
@@ -25,7 +25,7 @@ int sr_succession_sign(const uint8_t seed[SR_SIGNING_BYTES], const uint8_t next[
                            ret_signature, err);
 }
 
-bool sr_succession_holds(const uint8_t key[SR_SIGNING_BYTES],
+bool sr_rotation_chain_verify(const uint8_t key[SR_SIGNING_BYTES],
                          const uint8_t signature[SR_SIGNATURE_BYTES],
                          const uint8_t next[SR_SIGNING_BYTES])
 {

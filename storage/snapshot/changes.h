@@ -19,14 +19,14 @@
 
 /* The store had reached @revision, and no later one, at @time_ms. A restore to a point in time
  * relies on these marks. */
-struct sr_archive_mark {
+struct sr_time_marker {
     int64_t revision;
     uint64_t time_ms;
 };
 
-struct sr_changes_reader;
+struct sr_incremental_reader;
 
-struct sr_changes_info {
+struct sr_incremental_info {
     int64_t since;
     int64_t until;
     uint64_t index; /* of the flush that was read: the one that wrote @until, or a later one */
@@ -37,26 +37,26 @@ struct sr_changes_info {
     struct sr_audit_span audit; /* the entries that the stream has; zeros: there is no audit log */
 };
 
-struct sr_changes_bounds {
+struct sr_incremental_bounds {
     int64_t since;        /* the revisions after this one */
     int64_t until_max;    /* 0: no bound */
     uint64_t audit_since; /* and the entries of the audit log after this one */
 };
 
-/* Begin to read what @store has flushed within @bounds. @marks and @time_ms are as in struct
- * sr_archive_options; @marks is copied. SR_NOT_FOUND, with a text: nothing has changed. SR_REFUSED:
+/* Begin to read what @store has flushed within @bounds. @markers and @time_ms are as in struct
+ * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed. SR_REFUSED:
  * compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT: there are too
  * many readers or views. Any other status: the store failed. */
-int sr_changes_reader_open(struct sr_store *store, struct sr_changes_bounds bounds,
-                           const struct sr_archive_mark *marks, size_t mark_count, uint64_t time_ms,
-                           struct sr_changes_reader **ret, struct sr_err *err);
-void sr_changes_reader_info(const struct sr_changes_reader *reader, struct sr_changes_info *ret);
+int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
+                           const struct sr_time_marker *markers, size_t marker_count, uint64_t time_ms,
+                           struct sr_incremental_reader **ret, struct sr_err *err);
+void sr_incremental_reader_info(const struct sr_incremental_reader *reader, struct sr_incremental_info *ret);
 /* Name @cluster_id in the header instead of the store's own cluster. Call it before the first
  * chunk. */
-void sr_changes_reader_name(struct sr_changes_reader *reader, uint64_t cluster_id);
+void sr_incremental_reader_set_cluster_id(struct sr_incremental_reader *reader, uint64_t cluster_id);
 /* Works as sr_snapshot_reader_next. */
-int sr_changes_reader_next(struct sr_changes_reader *reader, struct sr_snapshot_chunk *ret,
+int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,
                            struct sr_err *err);
-void sr_changes_reader_close(struct sr_changes_reader *reader); /* before the store; NULL is fine */
+void sr_incremental_reader_close(struct sr_incremental_reader *reader); /* before the store; NULL is fine */
 
 #endif

@@ -7,19 +7,19 @@
 
 #define MAGIC       "SRCHANGE"
 #define MAGIC_BYTES 8
-#define FLAGS_KNOWN (SR_CHANGES_FLAG_SINCE | SR_CHANGES_FLAG_LEASES | SR_CHANGES_FLAG_AUDIT)
+#define FLAGS_KNOWN (SR_INCREMENTAL_FLAG_SINCE | SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_AUDIT)
 
-void sr_changes_header_pack(const struct sr_changes_header *header, struct sr_buf *out)
+void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
 {
-    const struct sr_changes_info *info = &header->info;
+    const struct sr_incremental_info *info = &header->info;
 
-    sr_buf_append_u8(out, SR_CHANGES_HEADER);
+    sr_buf_append_u8(out, SR_INCREMENTAL_HEADER);
     sr_buf_append(out, MAGIC, MAGIC_BYTES);
-    sr_buf_append_u32(out, SR_CHANGES_FORMAT);
+    sr_buf_append_u32(out, SR_INCREMENTAL_FORMAT);
     sr_buf_append_u32(out, 0);
-    sr_buf_append_u32(out, (header->has_since ? SR_CHANGES_FLAG_SINCE : 0) |
-                               (header->has_leases ? SR_CHANGES_FLAG_LEASES : 0) |
-                               (header->has_audit ? SR_CHANGES_FLAG_AUDIT : 0));
+    sr_buf_append_u32(out, (header->has_since ? SR_INCREMENTAL_FLAG_SINCE : 0) |
+                               (header->has_leases ? SR_INCREMENTAL_FLAG_LEASES : 0) |
+                               (header->has_audit ? SR_INCREMENTAL_FLAG_AUDIT : 0));
     sr_buf_append_u64(out, header->cluster_id);
     sr_buf_append_u64(out, (uint64_t)info->since);
     sr_buf_append_u64(out, (uint64_t)info->until);
@@ -37,7 +37,7 @@ void sr_changes_header_pack(const struct sr_changes_header *header, struct sr_bu
 }
 
 /* Magic, format and flags. */
-static int check_start(struct sr_reader *reader, struct sr_changes_header *ret, struct sr_err *err)
+static int check_start(struct sr_reader *reader, struct sr_incremental_header *ret, struct sr_err *err)
 {
     uint8_t kind = sr_read_u8(reader);
     struct sr_bytes magic = sr_read_bytes(reader, MAGIC_BYTES);
@@ -46,26 +46,26 @@ static int check_start(struct sr_reader *reader, struct sr_changes_header *ret, 
 
     (void)sr_read_u32(reader); /* compatible */
     incompatible = sr_read_u32(reader);
-    if (reader->failed || kind != SR_CHANGES_HEADER ||
+    if (reader->failed || kind != SR_INCREMENTAL_HEADER ||
         !sr_bytes_equal(magic, (struct sr_bytes){(const uint8_t *)MAGIC, MAGIC_BYTES})) {
         return sr_err_set(err, SR_CORRUPT, "no header of changes");
     }
-    if (format != SR_CHANGES_FORMAT || (incompatible & ~FLAGS_KNOWN) != 0) {
+    if (format != SR_INCREMENTAL_FORMAT || (incompatible & ~FLAGS_KNOWN) != 0) {
         return sr_err_set(err, SR_FORMAT, "changes of format %u, features 0x%x", (unsigned)format,
                           (unsigned)incompatible);
     }
-    ret->has_since = (incompatible & SR_CHANGES_FLAG_SINCE) != 0;
-    ret->has_audit = (incompatible & SR_CHANGES_FLAG_AUDIT) != 0;
-    ret->has_leases = (incompatible & SR_CHANGES_FLAG_LEASES) != 0;
+    ret->has_since = (incompatible & SR_INCREMENTAL_FLAG_SINCE) != 0;
+    ret->has_audit = (incompatible & SR_INCREMENTAL_FLAG_AUDIT) != 0;
+    ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
     return SR_OK;
 }
 
-int sr_changes_header_unpack(struct sr_bytes chunk, struct sr_changes_header *ret,
+int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
                              struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
-    struct sr_changes_header header = {0};
-    struct sr_changes_info *info = &header.info;
+    struct sr_incremental_header header = {0};
+    struct sr_incremental_info *info = &header.info;
     uint8_t at_point;
     int status = check_start(&reader, &header, err);
 
@@ -96,14 +96,14 @@ int sr_changes_header_unpack(struct sr_bytes chunk, struct sr_changes_header *re
     return SR_OK;
 }
 
-void sr_changes_mark_pack(const struct sr_archive_mark *mark, struct sr_buf *out)
+void sr_time_marker_pack(const struct sr_time_marker *marker, struct sr_buf *out)
 {
-    sr_buf_append_u8(out, SR_CHANGES_MARK);
-    sr_buf_append_u64(out, (uint64_t)mark->revision);
-    sr_buf_append_u64(out, mark->time_ms);
+    sr_buf_append_u8(out, SR_INCREMENTAL_MARKER);
+    sr_buf_append_u64(out, (uint64_t)marker->revision);
+    sr_buf_append_u64(out, marker->time_ms);
 }
 
-int sr_changes_mark_unpack(struct sr_bytes chunk, struct sr_archive_mark *ret, struct sr_err *err)
+int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
 

@@ -27,32 +27,32 @@
 
 #include "storage/snapshot/changes.h"
 
-#define SR_CHANGES_FORMAT 1
+#define SR_INCREMENTAL_FORMAT 1
 
 /* An incompatible flag. It needs feature level 4. */
-#define SR_CHANGES_FLAG_SINCE 1u
+#define SR_INCREMENTAL_FLAG_SINCE 1u
 /* Another, of feature level 5. */
-#define SR_CHANGES_FLAG_LEASES 2u
+#define SR_INCREMENTAL_FLAG_LEASES 2u
 /* Another, of feature level 7. */
-#define SR_CHANGES_FLAG_AUDIT 64u
+#define SR_INCREMENTAL_FLAG_AUDIT 64u
 
-enum sr_changes_kind { SR_CHANGES_HEADER = 'C', SR_CHANGES_MARK = 'M' };
+enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C', SR_INCREMENTAL_MARKER = 'M' };
 
-struct sr_changes_header {
+struct sr_incremental_header {
     uint64_t cluster_id;
     bool has_since; /* requests that were answered at since are included */
     bool has_leases;
     bool has_audit;
     struct sr_audit_span audit_log; /* all of it */
     struct sr_bytes audit_record;   /* not owned */
-    struct sr_changes_info info;
+    struct sr_incremental_info info;
 };
-void sr_changes_header_pack(const struct sr_changes_header *header, struct sr_buf *out);
+void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);
 /* @chunk is the whole chunk. SR_CORRUPT, SR_FORMAT. */
-int sr_changes_header_unpack(struct sr_bytes chunk, struct sr_changes_header *ret,
+int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
                              struct sr_err *err);
 
-void sr_changes_mark_pack(const struct sr_archive_mark *mark, struct sr_buf *out);
-int sr_changes_mark_unpack(struct sr_bytes chunk, struct sr_archive_mark *ret, struct sr_err *err);
+void sr_time_marker_pack(const struct sr_time_marker *marker, struct sr_buf *out);
+int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, struct sr_err *err);
 
 #endif

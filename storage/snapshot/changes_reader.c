@@ -28,7 +28,7 @@ static bool follows(const struct sr_snapshot_position *position, const struct sr
 }
 
 /* Add the event that was read. SR_NOT_FOUND: the chunk ends before it. */
-static int add_event(struct sr_changes_reader *reader, const struct sr_event *event,
+static int add_event(struct sr_incremental_reader *reader, const struct sr_event *event,
                      const struct sr_buf *plain, struct sr_snapshot_position *after,
                      struct sr_err *err)
 {
@@ -56,11 +56,11 @@ static int add_event(struct sr_changes_reader *reader, const struct sr_event *ev
 }
 
 /* Continue the chunk with one view. SR_NOT_FOUND: it is complete. */
-static int fill_versions(struct sr_changes_reader *reader, struct sr_view *view,
+static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *view,
                          struct sr_snapshot_position *after, struct sr_err *err)
 {
     struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
-    int64_t last = reader->marks[reader->mark].revision;
+    int64_t last = reader->markers[reader->marker].revision;
     struct sr_event event;
     int status = SR_OK;
 
@@ -85,7 +85,7 @@ static int fill_versions(struct sr_changes_reader *reader, struct sr_view *view,
 }
 
 /* Fill the chunk with versions. SR_NOT_FOUND: it is complete. */
-static int fill_slice(struct sr_changes_reader *reader, struct sr_snapshot_position *after,
+static int fill_slice(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
     struct sr_store *store = reader->store;
@@ -119,9 +119,9 @@ static int fill_slice(struct sr_changes_reader *reader, struct sr_snapshot_posit
     return status;
 }
 
-static void fill_header(struct sr_changes_reader *reader)
+static void fill_header(struct sr_incremental_reader *reader)
 {
-    struct sr_changes_header header = {
+    struct sr_incremental_header header = {
         .cluster_id = reader->cluster_id,
         .has_since = reader->has_since,
         .has_leases = reader->leases.size > 0,
@@ -130,10 +130,10 @@ static void fill_header(struct sr_changes_reader *reader)
         .audit_record = {reader->audit_record.data, reader->audit_record.size},
         .info = reader->info};
 
-    sr_changes_header_pack(&header, &reader->chunk);
+    sr_incremental_header_pack(&header, &reader->chunk);
 }
 
-static int fill_step(struct sr_changes_reader *reader, struct sr_snapshot_position *after,
+static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                      struct sr_err *err)
 {
     int status = SR_OK;
@@ -148,8 +148,8 @@ static int fill_step(struct sr_changes_reader *reader, struct sr_snapshot_positi
         sr_snapshot_leases_pack(&reader->leases, reader->lease, &reader->chunk);
         reader->lease += SR_SNAPSHOT_LEASES_A_CHUNK;
         return SR_OK;
-    case STEP_MARK:
-        sr_changes_mark_pack(&reader->marks[reader->mark], &reader->chunk);
+    case STEP_MARKER:
+        sr_time_marker_pack(&reader->markers[reader->marker], &reader->chunk);
         return SR_OK;
     case STEP_AUDIT:
     case STEP_VERSIONS:
@@ -165,7 +165,7 @@ static int fill_step(struct sr_changes_reader *reader, struct sr_snapshot_positi
 }
 
 /* Decide what the next chunk is. */
-static void turn(struct sr_changes_reader *reader, const struct sr_snapshot_position *position)
+static void turn(struct sr_incremental_reader *reader, const struct sr_snapshot_position *position)
 {
     switch (reader->step) {
     case STEP_HEADER:
@@ -173,7 +173,7 @@ static void turn(struct sr_changes_reader *reader, const struct sr_snapshot_posi
         reader->step = reader->lease * sizeof(struct sr_lease) < reader->leases.size ? STEP_LEASES
                                                                                      : STEP_AUDIT;
         break;
-    case STEP_MARK:
+    case STEP_MARKER:
         reader->step = STEP_VERSIONS;
         break;
     case STEP_VERSIONS:
@@ -181,8 +181,8 @@ static void turn(struct sr_changes_reader *reader, const struct sr_snapshot_posi
             break;
         }
         reader->exhausted = false;
-        reader->mark++;
-        reader->step = reader->mark < reader->mark_count ? STEP_MARK : STEP_REQUESTS;
+        reader->marker++;
+        reader->step = reader->marker < reader->marker_count ? STEP_MARKER : STEP_REQUESTS;
         break;
     case STEP_TRAILER:
         reader->step = STEP_END;
@@ -191,7 +191,7 @@ static void turn(struct sr_changes_reader *reader, const struct sr_snapshot_posi
         break;
     }
     if (reader->step == STEP_AUDIT && reader->audit_after == reader->info.audit.head.number) {
-        reader->step = reader->info.until > reader->info.since ? STEP_MARK : STEP_REQUESTS;
+        reader->step = reader->info.until > reader->info.since ? STEP_MARKER : STEP_REQUESTS;
     }
     if (reader->step == STEP_REQUESTS && position->request == reader->request_end) {
         reader->step = STEP_TRAILER;
@@ -199,7 +199,7 @@ static void turn(struct sr_changes_reader *reader, const struct sr_snapshot_posi
 }
 
 /* If the last chunk was exactly full, no version may be left for this one. */
-static int fill_chunk(struct sr_changes_reader *reader, struct sr_snapshot_position *after,
+static int fill_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
     for (;;) {
@@ -212,7 +212,7 @@ static int fill_chunk(struct sr_changes_reader *reader, struct sr_snapshot_posit
 }
 
 /* If the disk or the authentication fails, the whole store has failed. */
-static int failed(struct sr_changes_reader *reader, struct sr_err *local, struct sr_err *err)
+static int failed(struct sr_incremental_reader *reader, struct sr_err *local, struct sr_err *err)
 {
     if (err != NULL) {
         *err = *local;
@@ -220,7 +220,7 @@ static int failed(struct sr_changes_reader *reader, struct sr_err *local, struct
     return local->status == SR_REFUSED ? SR_REFUSED : sr_store_fail(reader->store, local);
 }
 
-int sr_changes_reader_next(struct sr_changes_reader *reader, struct sr_snapshot_chunk *ret,
+int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,
                            struct sr_err *err)
 {
     struct sr_snapshot_position after = reader->position;

@@ -26,7 +26,7 @@ static bool is_complete_after(const struct sr_compaction *compaction, int64_t si
 }
 
 /* What is pruned cannot be had. A restore then says that entries are missing. */
-static int take_audit(struct sr_changes_reader *reader, struct sr_view *view, struct sr_err *err)
+static int take_audit(struct sr_incremental_reader *reader, struct sr_view *view, struct sr_err *err)
 {
     const struct sr_audit_span *log = &reader->audit_log;
     int status = sr_audit_span_load(&view->decryptor, view->txn, &reader->audit_log, err);
@@ -43,10 +43,10 @@ static int take_audit(struct sr_changes_reader *reader, struct sr_view *view, st
                            : status;
 }
 
-static int take_point(struct sr_changes_reader *reader, struct sr_view *view, int64_t until_max,
+static int take_point(struct sr_incremental_reader *reader, struct sr_view *view, int64_t until_max,
                       struct sr_err *err)
 {
-    struct sr_changes_info *info = &reader->info;
+    struct sr_incremental_info *info = &reader->info;
     struct sr_compaction compaction;
     struct sr_state state;
     int64_t indexed;
@@ -87,26 +87,26 @@ static int take_point(struct sr_changes_reader *reader, struct sr_view *view, in
 
 /* Keep the marks within the range and add one for its end. The store had reached the end by now, or
  * by the first mark at or after it. */
-static void take_marks(struct sr_changes_reader *reader, const struct sr_archive_mark *marks,
+static void select_markers(struct sr_incremental_reader *reader, const struct sr_time_marker *markers,
                        size_t count, uint64_t time_ms)
 {
-    struct sr_archive_mark last = {.revision = reader->info.since};
+    struct sr_time_marker last = {.revision = reader->info.since};
 
-    reader->marks = sr_calloc(count + 1, sizeof(*marks));
+    reader->markers = sr_calloc(count + 1, sizeof(*markers));
     for (size_t i = 0; i < count; i++) {
-        if (marks[i].revision <= last.revision || marks[i].time_ms < last.time_ms) {
+        if (markers[i].revision <= last.revision || markers[i].time_ms < last.time_ms) {
             continue;
         }
-        if (marks[i].revision >= reader->info.until) {
-            time_ms = marks[i].time_ms < time_ms ? marks[i].time_ms : time_ms;
+        if (markers[i].revision >= reader->info.until) {
+            time_ms = markers[i].time_ms < time_ms ? markers[i].time_ms : time_ms;
             break;
         }
-        last = marks[i];
-        reader->marks[reader->mark_count++] = last;
+        last = markers[i];
+        reader->markers[reader->marker_count++] = last;
     }
     last.revision = reader->info.until;
     last.time_ms = time_ms > last.time_ms ? time_ms : last.time_ms;
-    reader->marks[reader->mark_count++] = last;
+    reader->markers[reader->marker_count++] = last;
 }
 
 /* Whether every member supports feature level @level. Without a cluster record only this node reads
@@ -119,12 +119,12 @@ static bool acts_at(struct sr_store *store, unsigned level)
     return does;
 }
 
-int sr_changes_reader_open(struct sr_store *store, struct sr_changes_bounds bounds,
-                           const struct sr_archive_mark *marks, size_t mark_count, uint64_t time_ms,
-                           struct sr_changes_reader **ret, struct sr_err *err)
+int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
+                           const struct sr_time_marker *markers, size_t marker_count, uint64_t time_ms,
+                           struct sr_incremental_reader **ret, struct sr_err *err)
 {
-    struct sr_changes_reader *reader = sr_zalloc(sizeof(*reader));
-    struct sr_changes_info *info = &reader->info;
+    struct sr_incremental_reader *reader = sr_zalloc(sizeof(*reader));
+    struct sr_incremental_info *info = &reader->info;
     struct sr_view *view = NULL;
     int status;
 
@@ -151,16 +151,16 @@ int sr_changes_reader_open(struct sr_store *store, struct sr_changes_bounds boun
     }
     sr_view_close(view);
     if (status != SR_OK) {
-        sr_changes_reader_close(reader);
+        sr_incremental_reader_close(reader);
         return sr_err_prefix(err, "read changes since revision %lld", (long long)bounds.since);
     }
-    take_marks(reader, marks, mark_count, time_ms);
+    select_markers(reader, markers, marker_count, time_ms);
     reader->position.revision = info->since + 1;
     *ret = reader;
     return SR_OK;
 }
 
-void sr_changes_reader_close(struct sr_changes_reader *reader)
+void sr_incremental_reader_close(struct sr_incremental_reader *reader)
 {
     if (reader == NULL) {
         return;
@@ -171,17 +171,17 @@ void sr_changes_reader_close(struct sr_changes_reader *reader)
     sr_buf_wipe(&reader->chunk);
     sr_buf_close(&reader->leases);
     sr_buf_wipe(&reader->audit_record);
-    sr_free(reader->marks);
+    sr_free(reader->markers);
     sr_free(reader);
 }
 
-void sr_changes_reader_name(struct sr_changes_reader *reader, uint64_t cluster_id)
+void sr_incremental_reader_set_cluster_id(struct sr_incremental_reader *reader, uint64_t cluster_id)
 {
     sr_check(reader->step == STEP_HEADER);
     reader->cluster_id = cluster_id;
 }
 
-void sr_changes_reader_info(const struct sr_changes_reader *reader, struct sr_changes_info *ret)
+void sr_incremental_reader_info(const struct sr_incremental_reader *reader, struct sr_incremental_info *ret)
 {
     *ret = reader->info;
 }

@@ -12,7 +12,7 @@ struct sr_snapshot_reader {
     struct sr_store *store;
     struct sr_pin pin;
     bool pinned;
-    bool bare; /* without the parts that stay in the cluster */
+    bool is_backup; /* without the parts that stay in the cluster */
     uint64_t cluster_id;
     bool compacted; /* LMDB no longer has any version that is superseded at the point */
     struct sr_buf header;

@@ -24,7 +24,7 @@ static int read_parts(const struct sr_snapshot_reader *reader, struct sr_view *v
     int status = SR_OK;
     for (size_t id = 0; status == SR_OK && id < SR_PARTS; id++) {
         const struct sr_part_row *row = &sr_part_rows[id];
-        if (!reader->bare || !row->stays) {
+        if (!reader->is_backup || !row->stays) {
             status = sr_part_read(row, &view->decryptor, view->txn, &ret->packed[id],
                                   &ret->secret[id], err);
         }
@@ -87,7 +87,7 @@ static int take_point(struct sr_snapshot_reader *reader, struct sr_view *view, s
     }
     reader->compacted = compaction.target == reader->state.compact_revision &&
                         !sr_compaction_is_pending(&compaction);
-    if (reader->bare) {
+    if (reader->is_backup) {
         reader->state.subjects = (struct sr_subjects_point){0};
     }
     status = make_header(reader, view, err);
@@ -99,7 +99,7 @@ static int take_point(struct sr_snapshot_reader *reader, struct sr_view *view, s
     return status;
 }
 
-static int reader_open(struct sr_store *store, uint64_t cluster_id, bool bare,
+static int reader_open(struct sr_store *store, uint64_t cluster_id, bool is_backup,
                        struct sr_snapshot_reader **ret, struct sr_err *err)
 {
     struct sr_snapshot_reader *reader = sr_zalloc(sizeof(*reader));
@@ -107,7 +107,7 @@ static int reader_open(struct sr_store *store, uint64_t cluster_id, bool bare,
     int status;
 
     reader->store = store;
-    reader->bare = bare;
+    reader->is_backup = is_backup;
     reader->cluster_id = cluster_id;
     status = sr_pin_begin(store, &reader->pin, err);
     reader->pinned = status == SR_OK;
@@ -132,7 +132,7 @@ int sr_snapshot_reader_open(struct sr_store *store, struct sr_snapshot_reader **
     return reader_open(store, store->options.cluster_id, false, ret, err);
 }
 
-int sr_snapshot_reader_open_bare(struct sr_store *store, uint64_t cluster_id,
+int sr_snapshot_reader_open_backup(struct sr_store *store, uint64_t cluster_id,
                                  struct sr_snapshot_reader **ret, struct sr_err *err)
 {
     return reader_open(store, cluster_id, true, ret, err);

@@ -87,7 +87,7 @@ int sr_snapshot_reader_open(struct sr_store *store, struct sr_snapshot_reader **
                             struct sr_err *err);
 /* The same for a backup that leaves the cluster: without the backup catalogue, its secret and the
  * subjects' keys, and with @cluster_id in the header. */
-int sr_snapshot_reader_open_bare(struct sr_store *store, uint64_t cluster_id,
+int sr_snapshot_reader_open_backup(struct sr_store *store, uint64_t cluster_id,
                                  struct sr_snapshot_reader **ret, struct sr_err *err);
 void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_snapshot_info *ret);
 /* Continue from @position, which a writer of the same snapshot gave. position.chunk 0 is the start

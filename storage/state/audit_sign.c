@@ -19,8 +19,8 @@ struct draft {
     struct sr_audit_link found[SR_AUDIT_LINKS_MAX];
     Strongroom__V1__AuditLink links[SR_AUDIT_LINKS_MAX];
     Strongroom__V1__AuditLink *link_list[SR_AUDIT_LINKS_MAX];
-    Strongroom__FormerKey former[SR_BACKUP_FORMER_MAX];
-    Strongroom__FormerKey *former_list[SR_BACKUP_FORMER_MAX];
+    Strongroom__FormerKey former[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__FormerKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 
 /* The head alone shows that a chain was written anew. Links at even distances show from where. */
@@ -51,10 +51,10 @@ static int add_links(struct draft *draft, struct sr_view *view, struct sr_err *e
 static int sign_proof(struct sr_store *store, struct draft *draft, struct sr_buf *out,
                       struct sr_err *err)
 {
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     Strongroom__OffsiteRecord *record = NULL;
-    int status = sr_store_archive_secret(store, &secret, err);
-    status = status == SR_OK ? sr_store_backups(store, &record, err) : status;
+    int status = sr_store_backup_secret(store, &secret, err);
+    status = status == SR_OK ? sr_store_catalog(store, &record, err) : status;
     draft->said.former_keys = draft->former_list;
     for (size_t i = 0;
          status == SR_OK && i < record->n_former &&
@@ -68,7 +68,7 @@ static int sign_proof(struct sr_store *store, struct draft *draft, struct sr_buf
     status = status == SR_OK ? sr_audit_proof_sign(&draft->said, secret->signing_seed, out, err)
                              : status;
     strongroom__offsite_record__free_unpacked(record, NULL);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     return status;
 }
 
@@ -162,7 +162,7 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
                           uint64_t until_max, struct sr_buf *out, struct sr_err *err)
 {
     uint64_t slack_ms = retention_ms / 16 < DAY_MS ? retention_ms / 16 : DAY_MS;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_audit_link base = {0};
     struct sr_view *view = NULL;
     if (now_ms <= retention_ms || now_ms - retention_ms <= slack_ms) {
@@ -178,10 +178,10 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
     sr_audit_record_free(record);
     sr_view_close(view);
     if (status == SR_OK && base.number > 0) {
-        status = sr_store_archive_secret(store, &secret, err);
+        status = sr_store_backup_secret(store, &secret, err);
         status =
             status == SR_OK ? sr_audit_mark_sign(&base, secret->signing_seed, out, err) : status;
     }
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     return sr_audit_judge(store, status, err);
 }

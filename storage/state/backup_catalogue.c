@@ -12,7 +12,7 @@
 static uint64_t last_proven(const struct sr_backup_draft *draft, const char *target)
 {
     uint64_t sequence = 0;
-    for (size_t i = 0; i < draft->record.n_entry; i++) {
+    for (size_t i = 0; i < draft->catalog.n_entry; i++) {
         if (draft->entries[i]->proven && strcmp(draft->entries[i]->target, target) == 0) {
             sequence = draft->entries[i]->sequence; /* they are in order */
         }
@@ -33,7 +33,7 @@ static bool is_listed(const Strongroom__OffsitePrune *prune, uint64_t sequence)
 static void prune_entries(struct sr_backup_draft *draft, const Strongroom__OffsitePrune *prune)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < draft->record.n_entry; i++) {
+    for (size_t i = 0; i < draft->catalog.n_entry; i++) {
         if (strcmp(draft->entries[i]->target, prune->target) == 0 &&
             is_listed(prune, draft->entries[i]->sequence)) {
             draft->changed = true;
@@ -41,18 +41,18 @@ static void prune_entries(struct sr_backup_draft *draft, const Strongroom__Offsi
             draft->entries[kept++] = draft->entries[i];
         }
     }
-    draft->record.n_entry = kept;
+    draft->catalog.n_entry = kept;
 }
 
-static uint64_t less(uint64_t from, uint64_t by)
+static uint64_t saturating_sub(uint64_t from, uint64_t by)
 {
     return from > by ? from - by : 0;
 }
 
-static void prune_changes(struct sr_backup_draft *draft, const Strongroom__OffsitePrune *prune)
+static void prune_incrementals(struct sr_backup_draft *draft, const Strongroom__OffsitePrune *prune)
 {
     Strongroom__OffsiteChain *chain = &draft->chain;
-    if (!sr_backup_edit_chain(draft, prune->target, SR_ARCHIVE_CHANGES) ||
+    if (!sr_backup_edit_chain(draft, prune->target, SR_ARCHIVE_INCREMENTAL) ||
         chain->oldest_sequence == 0 || prune->changes_before <= chain->oldest_sequence) {
         return;
     }
@@ -62,8 +62,8 @@ static void prune_changes(struct sr_backup_draft *draft, const Strongroom__Offsi
         chain->bytes = 0;
     } else {
         chain->oldest_sequence = prune->changes_before;
-        chain->objects = less(chain->objects, prune->changes_objects);
-        chain->bytes = less(chain->bytes, prune->changes_bytes);
+        chain->objects = saturating_sub(chain->objects, prune->changes_objects);
+        chain->bytes = saturating_sub(chain->bytes, prune->changes_bytes);
     }
     if (chain->since_revision != 0 && prune->changes_until > chain->since_revision) {
         chain->since_revision = prune->changes_until;
@@ -76,11 +76,11 @@ enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
 {
     uint64_t proven = last_proven(draft, prune->target);
     if (proven != 0 && is_listed(prune, proven)) {
-        return SR_API_OFFSITE_INVALID;
+        return SR_API_BACKUP_INVALID;
     }
     prune_entries(draft, prune);
     if (prune->changes_before > 0) {
-        prune_changes(draft, prune);
+        prune_incrementals(draft, prune);
     }
     return SR_API_NONE;
 }
@@ -89,42 +89,42 @@ enum sr_api_error sr_backup_proven(struct sr_backup_draft *draft,
                                    const Strongroom__OffsiteProven *proven)
 {
     size_t at = sr_backup_place_entry(draft, proven->target, proven->sequence);
-    if (at == draft->record.n_entry || strcmp(draft->entries[at]->target, proven->target) != 0 ||
+    if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, proven->target) != 0 ||
         draft->entries[at]->sequence != proven->sequence ||
         draft->entries[at]->archive_id.len != proven->archive_id.len ||
         memcmp(draft->entries[at]->archive_id.data, proven->archive_id.data,
                proven->archive_id.len) != 0) {
-        return SR_API_OFFSITE_NOT_FOUND;
+        return SR_API_BACKUP_NOT_FOUND;
     }
     if (proven->now_ms == 0 || proven->good != (proven->reason[0] == 0)) {
-        return SR_API_OFFSITE_INVALID;
+        return SR_API_BACKUP_INVALID;
     }
     draft->entry = *draft->entries[at];
     draft->entries[at] = &draft->entry;
     draft->entry.drilled_ms = proven->now_ms;
     draft->entry.drill_duration_ms = proven->duration_ms;
     draft->entry.proven = proven->good;
-    draft->entry.drill_failure = sr_backup_reason(draft, proven->reason);
+    draft->entry.drill_failure = sr_backup_copy_reason(draft, proven->reason);
     draft->changed = true;
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_backup_missing(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_set_missing(struct sr_backup_draft *draft,
                                     const Strongroom__OffsiteMissing *missing)
 {
     if (missing->sequence == 0) {
         Strongroom__OffsiteChain *chain = &draft->chain;
-        if (!sr_backup_edit_chain(draft, missing->target, SR_ARCHIVE_CHANGES)) {
-            return SR_API_OFFSITE_NOT_FOUND;
+        if (!sr_backup_edit_chain(draft, missing->target, SR_ARCHIVE_INCREMENTAL)) {
+            return SR_API_BACKUP_NOT_FOUND;
         }
         draft->changed = missing->changes_until > chain->since_revision;
         chain->since_revision = draft->changed ? missing->changes_until : chain->since_revision;
         return SR_API_NONE;
     }
     size_t at = sr_backup_place_entry(draft, missing->target, missing->sequence);
-    if (at == draft->record.n_entry || strcmp(draft->entries[at]->target, missing->target) != 0 ||
+    if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, missing->target) != 0 ||
         draft->entries[at]->sequence != missing->sequence) {
-        return SR_API_OFFSITE_NOT_FOUND;
+        return SR_API_BACKUP_NOT_FOUND;
     }
     if ((draft->entries[at]->missing_ms != 0) != (missing->now_ms != 0)) {
         draft->entry = *draft->entries[at];
@@ -137,37 +137,37 @@ enum sr_api_error sr_backup_missing(struct sr_backup_draft *draft,
 
 /* The sequence numbers of a forgotten target are never used again, as its objects may still
  * exist. */
-enum sr_api_error sr_backup_forget(struct sr_backup_draft *draft,
-                                   const Strongroom__OffsiteForget *forget)
+enum sr_api_error sr_backup_remove_target(struct sr_backup_draft *draft,
+                                   const Strongroom__OffsiteForget *removal)
 {
-    Strongroom__OffsiteRecord *record = &draft->record;
+    Strongroom__OffsiteRecord *catalog = &draft->catalog;
     size_t claims = 0;
     size_t chains = 0;
     size_t entries = 0;
-    for (size_t i = 0; i < record->n_claim; i++) {
-        if (strcmp(draft->claims[i]->target, forget->target) != 0) {
+    for (size_t i = 0; i < catalog->n_claim; i++) {
+        if (strcmp(draft->claims[i]->target, removal->target) != 0) {
             draft->claims[claims++] = draft->claims[i];
         }
     }
-    for (size_t i = 0; i < record->n_chain; i++) {
+    for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__OffsiteChain *chain = draft->chains[i];
-        if (strcmp(chain->target, forget->target) != 0) {
+        if (strcmp(chain->target, removal->target) != 0) {
             draft->chains[chains++] = draft->chains[i];
-        } else if (chain->claimed_sequence > record->forgotten_sequence) {
-            record->forgotten_sequence = chain->claimed_sequence;
+        } else if (chain->claimed_sequence > catalog->forgotten_sequence) {
+            catalog->forgotten_sequence = chain->claimed_sequence;
         }
     }
-    for (size_t i = 0; i < record->n_entry; i++) {
-        if (strcmp(draft->entries[i]->target, forget->target) != 0) {
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        if (strcmp(draft->entries[i]->target, removal->target) != 0) {
             draft->entries[entries++] = draft->entries[i];
         }
     }
-    if (chains == record->n_chain) { /* claims and entries have one */
-        return SR_API_OFFSITE_NOT_FOUND;
+    if (chains == catalog->n_chain) { /* claims and entries have one */
+        return SR_API_BACKUP_NOT_FOUND;
     }
-    record->n_claim = claims;
-    record->n_chain = chains;
-    record->n_entry = entries;
+    catalog->n_claim = claims;
+    catalog->n_chain = chains;
+    catalog->n_entry = entries;
     draft->changed = true;
     return SR_API_NONE;
 }

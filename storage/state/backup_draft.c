@@ -10,26 +10,26 @@
 #include "base/check.h"
 #include "storage/state/backup_change.h"
 
-void sr_backup_draft_init(struct sr_backup_draft *draft, const Strongroom__OffsiteRecord *record)
+void sr_backup_draft_init(struct sr_backup_draft *draft, const Strongroom__OffsiteRecord *catalog)
 {
-    sr_check(sr_backup_is_in_bounds(record));
-    draft->record = *record;
-    draft->record.claim = draft->claims;
-    draft->record.chain = draft->chains;
-    draft->record.entry = draft->entries;
-    for (size_t i = 0; i < record->n_claim; i++) {
-        draft->claims[i] = record->claim[i];
+    sr_check(sr_backup_catalog_is_valid(catalog));
+    draft->catalog = *catalog;
+    draft->catalog.claim = draft->claims;
+    draft->catalog.chain = draft->chains;
+    draft->catalog.entry = draft->entries;
+    for (size_t i = 0; i < catalog->n_claim; i++) {
+        draft->claims[i] = catalog->claim[i];
     }
-    for (size_t i = 0; i < record->n_chain; i++) {
-        draft->chains[i] = record->chain[i];
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        draft->chains[i] = catalog->chain[i];
     }
-    for (size_t i = 0; i < record->n_entry; i++) {
-        draft->entries[i] = record->entry[i];
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        draft->entries[i] = catalog->entry[i];
     }
     draft->changed = false;
 }
 
-char *sr_backup_reason(struct sr_backup_draft *draft, const char *reason)
+char *sr_backup_copy_reason(struct sr_backup_draft *draft, const char *reason)
 {
     size_t size = strnlen(reason, sizeof(draft->reason));
     if (size > SR_BACKUP_REASON_BYTES_MAX) {
@@ -52,7 +52,7 @@ int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint
 size_t sr_backup_place_claim(const struct sr_backup_draft *draft, const char *target, uint32_t kind)
 {
     size_t at = 0;
-    while (at < draft->record.n_claim &&
+    while (at < draft->catalog.n_claim &&
            sr_backup_compare(draft->claims[at]->target, draft->claims[at]->kind, target, kind) <
                0) {
         at++;
@@ -63,7 +63,7 @@ size_t sr_backup_place_claim(const struct sr_backup_draft *draft, const char *ta
 size_t sr_backup_place_chain(const struct sr_backup_draft *draft, const char *target, uint32_t kind)
 {
     size_t at = 0;
-    while (at < draft->record.n_chain &&
+    while (at < draft->catalog.n_chain &&
            sr_backup_compare(draft->chains[at]->target, draft->chains[at]->kind, target, kind) <
                0) {
         at++;
@@ -74,7 +74,7 @@ size_t sr_backup_place_chain(const struct sr_backup_draft *draft, const char *ta
 static bool has_chain(const struct sr_backup_draft *draft, size_t at, const char *target,
                       uint32_t kind)
 {
-    return at < draft->record.n_chain &&
+    return at < draft->catalog.n_chain &&
            sr_backup_compare(draft->chains[at]->target, draft->chains[at]->kind, target, kind) == 0;
 }
 
@@ -93,7 +93,7 @@ size_t sr_backup_place_entry(const struct sr_backup_draft *draft, const char *ta
                              uint64_t sequence)
 {
     size_t at = 0;
-    while (at < draft->record.n_entry) {
+    while (at < draft->catalog.n_entry) {
         int order = strcmp(draft->entries[at]->target, target);
         if (order > 0 || (order == 0 && draft->entries[at]->sequence >= sequence)) {
             break;

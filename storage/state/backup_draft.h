@@ -17,7 +17,7 @@
 #define SR_BACKUP_CHAINS_MAX ((size_t)2 * SR_BACKUP_TARGETS_MAX) /* one for each kind */
 
 struct sr_backup_draft {
-    Strongroom__OffsiteRecord record;
+    Strongroom__OffsiteRecord catalog;
     Strongroom__OffsiteClaim *claims[SR_BACKUP_CHAINS_MAX];
     Strongroom__OffsiteChain *chains[SR_BACKUP_CHAINS_MAX];
     Strongroom__OffsiteEntry *entries[SR_BACKUP_ENTRIES_MAX];
@@ -28,8 +28,8 @@ struct sr_backup_draft {
     bool changed;
 };
 
-/* @record must outlive @draft, and be within its bounds. */
-void sr_backup_draft_init(struct sr_backup_draft *draft, const Strongroom__OffsiteRecord *record);
+/* @catalog must outlive @draft, and be within its bounds. */
+void sr_backup_draft_init(struct sr_backup_draft *draft, const Strongroom__OffsiteRecord *catalog);
 
 /* By target, then by kind. */
 int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint32_t other_kind);
@@ -44,21 +44,21 @@ size_t sr_backup_place_entry(const struct sr_backup_draft *draft, const char *ta
  * none. */
 bool sr_backup_edit_chain(struct sr_backup_draft *draft, const char *target, uint32_t kind);
 /* A copy of @reason. If it is too long, it is cut between two characters. */
-char *sr_backup_reason(struct sr_backup_draft *draft, const char *reason);
+char *sr_backup_copy_reason(struct sr_backup_draft *draft, const char *reason);
 
-/* If the times in @done contradict those of earlier backups, remember that (backup_window.c).
- * @draft must already have the claim, but not yet the results of @done. */
+/* If the times in @completion contradict those of earlier backups, remember that (backup_window.c).
+ * @draft must already have the claim, but not yet the results of @completion. */
 void sr_backup_compare_clocks(struct sr_backup_draft *draft,
-                              const Strongroom__OffsiteComplete *done);
+                              const Strongroom__OffsiteComplete *completion);
 
 /* Changes of the catalogue (backup_catalogue.c). */
 enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
                                   const Strongroom__OffsitePrune *prune);
 enum sr_api_error sr_backup_proven(struct sr_backup_draft *draft,
                                    const Strongroom__OffsiteProven *proven);
-enum sr_api_error sr_backup_missing(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_set_missing(struct sr_backup_draft *draft,
                                     const Strongroom__OffsiteMissing *missing);
-enum sr_api_error sr_backup_forget(struct sr_backup_draft *draft,
-                                   const Strongroom__OffsiteForget *forget);
+enum sr_api_error sr_backup_remove_target(struct sr_backup_draft *draft,
+                                   const Strongroom__OffsiteForget *removal);
 
 #endif

@@ -14,11 +14,11 @@
 int sr_backup_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err);
 void sr_backup_part_loaded(struct sr_store *store, const struct sr_part *part);
 
-/* Apply thread: execute @change, which belongs to the entry being applied. The secret in an Init is
+/* Apply thread: execute @command, which belongs to the entry being applied. The secret in an Init is
  * wiped afterwards. Fails only if the store fails, or with SR_FORMAT when this node acts at a lower
  * feature level. */
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
-                    const Strongroom__OffsiteChange *change, enum sr_api_error *ret_error,
+                    const Strongroom__OffsiteChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err);
 
 #endif

@@ -14,9 +14,9 @@
 
 /* The record that follows, in the making: what differs has a place of its own. */
 struct next {
-    Strongroom__OffsiteRecord record;
-    Strongroom__OffsiteFormer present; /* which is the newest former one now */
-    Strongroom__OffsiteFormer *former[SR_BACKUP_FORMER_MAX];
+    Strongroom__OffsiteRecord catalog;
+    Strongroom__OffsiteFormer retired; /* which is the newest former one now */
+    Strongroom__OffsiteFormer *previous[SR_BACKUP_RETIRED_KEYS_MAX];
     Strongroom__OffsiteChain chain[SR_BACKUP_CHAINS_MAX];
     Strongroom__OffsiteChain *chains[SR_BACKUP_CHAINS_MAX];
     uint8_t public_key[SR_SIGNING_BYTES];
@@ -32,31 +32,31 @@ static ProtobufCBinaryData copy(uint8_t *to, const uint8_t *from, size_t size)
 }
 
 /* The oldest goes when there is no room. */
-static void add_present(struct next *next, const Strongroom__OffsiteRecord *record,
+static void retire_current_key(struct next *next, const Strongroom__OffsiteRecord *catalog,
                         const uint8_t signature[SR_SIGNATURE_BYTES])
 {
-    size_t left_out = record->n_former == SR_BACKUP_FORMER_MAX ? 1 : 0;
-    size_t count = record->n_former - left_out;
+    size_t dropped = catalog->n_former == SR_BACKUP_RETIRED_KEYS_MAX ? 1 : 0;
+    size_t count = catalog->n_former - dropped;
     for (size_t i = 0; i < count; i++) {
-        next->former[i] = record->former[i + left_out];
+        next->previous[i] = catalog->former[i + dropped];
     }
-    strongroom__offsite_former__init(&next->present);
-    next->present.public_key = record->public_key;
-    next->present.archive_kek_id = record->archive_kek_id;
-    next->present.signature = copy(next->signature, signature, SR_SIGNATURE_BYTES);
-    next->former[count] = &next->present;
-    next->record.former = next->former;
-    next->record.n_former = count + 1;
+    strongroom__offsite_former__init(&next->retired);
+    next->retired.public_key = catalog->public_key;
+    next->retired.archive_kek_id = catalog->archive_kek_id;
+    next->retired.signature = copy(next->signature, signature, SR_SIGNATURE_BYTES);
+    next->previous[count] = &next->retired;
+    next->catalog.former = next->previous;
+    next->catalog.n_former = count + 1;
 }
 
-static void mark_chains(struct next *next, const Strongroom__OffsiteRecord *record)
+static void record_rotation(struct next *next, const Strongroom__OffsiteRecord *catalog)
 {
-    for (size_t i = 0; i < record->n_chain; i++) {
-        next->chain[i] = *record->chain[i];
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        next->chain[i] = *catalog->chain[i];
         next->chain[i].resealed_sequence = next->chain[i].claimed_sequence;
         next->chains[i] = &next->chain[i];
     }
-    next->record.chain = next->chains;
+    next->catalog.chain = next->chains;
 }
 
 static enum sr_api_error pack_next(Strongroom__OffsiteRecord *next, struct sr_buf *ret_packed)
@@ -67,83 +67,83 @@ static enum sr_api_error pack_next(Strongroom__OffsiteRecord *next, struct sr_bu
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_backup_reseal(const Strongroom__OffsiteRecord *record,
-                                   const struct sr_archive_secret *secret,
+enum sr_api_error sr_backup_rotate_secret(const Strongroom__OffsiteRecord *catalog,
+                                   const struct sr_backup_secret *secret,
                                    const uint8_t digest[SR_SHA256_BYTES],
                                    const uint8_t signature[SR_SIGNATURE_BYTES],
-                                   const Strongroom__OffsiteReseal *why, struct sr_buf *ret_packed)
+                                   const Strongroom__OffsiteReseal *rotation, struct sr_buf *ret_packed)
 {
-    struct next next = {.record = *record};
-    if (why->follows.len != (why->removed == 0 ? SR_SIGNING_BYTES : 0)) {
-        return SR_API_OFFSITE_INVALID;
+    struct next next = {.catalog = *catalog};
+    if (rotation->follows.len != (rotation->removed == 0 ? SR_SIGNING_BYTES : 0)) {
+        return SR_API_BACKUP_INVALID;
     }
-    if (why->removed == 0
-            ? memcmp(why->follows.data, record->public_key.data, SR_SIGNING_BYTES) != 0
-            : record->resealed_for == why->removed) {
+    if (rotation->removed == 0
+            ? memcmp(rotation->follows.data, catalog->public_key.data, SR_SIGNING_BYTES) != 0
+            : catalog->resealed_for == rotation->removed) {
         return SR_API_NONE; /* by another leader */
     }
-    if (sr_backup_has_signed(record, secret->public_key)) {
-        return SR_API_OFFSITE_INVALID; /* who was removed has it */
+    if (sr_backup_is_own_signer(catalog, secret->public_key)) {
+        return SR_API_BACKUP_INVALID; /* who was removed has it */
     }
-    add_present(&next, record, signature);
-    mark_chains(&next, record);
-    next.record.public_key = copy(next.public_key, secret->public_key, SR_SIGNING_BYTES);
-    next.record.archive_kek_id = copy(next.kek_id, secret->kek_id, SR_KEY_ID_BYTES);
-    next.record.secret_sha256 = copy(next.digest, digest, SR_SHA256_BYTES);
-    next.record.resealed_for = why->removed == 0 ? record->resealed_for : why->removed;
-    next.record.secret_ms = 0;
-    return pack_next(&next.record, ret_packed);
+    retire_current_key(&next, catalog, signature);
+    record_rotation(&next, catalog);
+    next.catalog.public_key = copy(next.public_key, secret->public_key, SR_SIGNING_BYTES);
+    next.catalog.archive_kek_id = copy(next.kek_id, secret->kek_id, SR_KEY_ID_BYTES);
+    next.catalog.secret_sha256 = copy(next.digest, digest, SR_SHA256_BYTES);
+    next.catalog.resealed_for = rotation->removed == 0 ? catalog->resealed_for : rotation->removed;
+    next.catalog.secret_ms = 0;
+    return pack_next(&next.catalog, ret_packed);
 }
 
-static uint64_t count_completed(const Strongroom__OffsiteRecord *record)
+static uint64_t count_completed(const Strongroom__OffsiteRecord *catalog)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < record->n_chain; i++) {
-        count += record->chain[i]->completed;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        count += catalog->chain[i]->completed;
     }
     return count;
 }
 
-enum sr_api_error sr_backup_date(const Strongroom__OffsiteRecord *record, uint64_t secret_ms,
+enum sr_api_error sr_backup_set_secret_time(const Strongroom__OffsiteRecord *catalog, uint64_t secret_ms,
                                  struct sr_buf *ret_packed)
 {
-    Strongroom__OffsiteRecord next = *record;
+    Strongroom__OffsiteRecord next = *catalog;
     next.secret_ms = secret_ms;
-    next.completed_before = record->n_former == 0 ? 0 : count_completed(record);
-    return record->secret_ms != 0 ? SR_API_NONE : pack_next(&next, ret_packed);
+    next.completed_before = catalog->n_former == 0 ? 0 : count_completed(catalog);
+    return catalog->secret_ms != 0 ? SR_API_NONE : pack_next(&next, ret_packed);
 }
 
-uint64_t sr_backup_secret_uses(const Strongroom__OffsiteRecord *record)
+uint64_t sr_backup_secret_uses(const Strongroom__OffsiteRecord *catalog)
 {
-    uint64_t count = count_completed(record);
-    bool is_known = record->secret_ms != 0 || record->n_former == 0;
-    return is_known && count > record->completed_before ? count - record->completed_before : 0;
+    uint64_t count = count_completed(catalog);
+    bool is_known = catalog->secret_ms != 0 || catalog->n_former == 0;
+    return is_known && count > catalog->completed_before ? count - catalog->completed_before : 0;
 }
 
-bool sr_backup_has_signed(const Strongroom__OffsiteRecord *record,
+bool sr_backup_is_own_signer(const Strongroom__OffsiteRecord *catalog,
                           const uint8_t public_key[SR_SIGNING_BYTES])
 {
-    for (size_t i = 0; i < record->n_former; i++) {
-        if (memcmp(record->former[i]->public_key.data, public_key, SR_SIGNING_BYTES) == 0) {
+    for (size_t i = 0; i < catalog->n_former; i++) {
+        if (memcmp(catalog->former[i]->public_key.data, public_key, SR_SIGNING_BYTES) == 0) {
             return true;
         }
     }
-    return memcmp(record->public_key.data, public_key, SR_SIGNING_BYTES) == 0;
+    return memcmp(catalog->public_key.data, public_key, SR_SIGNING_BYTES) == 0;
 }
 
-bool sr_backup_has_sealed(const Strongroom__OffsiteRecord *record, struct sr_bytes head)
+bool sr_backup_has_sealed(const Strongroom__OffsiteRecord *catalog, struct sr_bytes head)
 {
-    for (size_t i = 0; i < record->n_former; i++) {
-        if (sr_archive_is_sealed_by(head, record->former[i]->archive_kek_id.data)) {
+    for (size_t i = 0; i < catalog->n_former; i++) {
+        if (sr_archive_is_sealed_by(head, catalog->former[i]->archive_kek_id.data)) {
             return true;
         }
     }
-    return sr_archive_is_sealed_by(head, record->archive_kek_id.data);
+    return sr_archive_is_sealed_by(head, catalog->archive_kek_id.data);
 }
 
-bool sr_backup_can_open(const Strongroom__OffsiteRecord *record,
+bool sr_backup_can_open(const Strongroom__OffsiteRecord *catalog,
                         const Strongroom__OffsiteEntry *entry)
 {
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, entry->target, SR_ARCHIVE_FULL);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, entry->target, SR_ARCHIVE_FULL);
     return chain == NULL || entry->sequence > chain->resealed_sequence;
 }

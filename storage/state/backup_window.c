@@ -18,7 +18,7 @@
 /* ---- Clocks ---- */
 
 /* Synchronized clocks differ by less than this. storage/backup/plan_clock.c uses the same limit. */
-#define CLOCKS_DIFFER_MS UINT64_C(2000)
+#define CLOCK_SKEW_MAX_MS UINT64_C(2000)
 
 /* When a restore takes the content of @entry to be written, as sr_plan_time does. */
 static uint64_t time_of(const Strongroom__OffsiteEntry *entry)
@@ -28,59 +28,59 @@ static uint64_t time_of(const Strongroom__OffsiteEntry *entry)
 
 static bool is_later(uint64_t ms, uint64_t than_ms)
 {
-    return ms > than_ms + CLOCKS_DIFFER_MS;
+    return ms > than_ms + CLOCK_SKEW_MAX_MS;
 }
 
-/* Whether the times of @done contradict earlier backups. Whatever was completed earlier, or holds
+/* Whether the times of @completion contradict earlier backups. Whatever was completed earlier, or holds
  * fewer revisions, must have earlier times. */
-static bool contradicts(const struct sr_backup_draft *draft,
-                        const Strongroom__OffsiteComplete *done)
+static bool has_clock_conflict(const struct sr_backup_draft *draft,
+                        const Strongroom__OffsiteComplete *completion)
 {
-    const Strongroom__OffsiteRecord *record = &draft->record;
-    for (size_t i = 0; i < record->n_chain; i++) {
+    const Strongroom__OffsiteRecord *catalog = &draft->catalog;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__OffsiteChain *chain = draft->chains[i];
-        if (chain->kind == SR_ARCHIVE_CHANGES &&
-            (is_later(chain->newest_change_ms, done->ended_ms) ||
-             (chain->until_revision <= done->until_revision &&
-              is_later(chain->newest_change_ms, done->newest_change_ms)))) {
+        if (chain->kind == SR_ARCHIVE_INCREMENTAL &&
+            (is_later(chain->newest_change_ms, completion->ended_ms) ||
+             (chain->until_revision <= completion->until_revision &&
+              is_later(chain->newest_change_ms, completion->newest_change_ms)))) {
             return true;
         }
     }
-    for (size_t i = 0; i < record->n_entry && draft->claim.kind == SR_ARCHIVE_CHANGES; i++) {
+    for (size_t i = 0; i < catalog->n_entry && draft->claim.kind == SR_ARCHIVE_INCREMENTAL; i++) {
         const Strongroom__OffsiteEntry *entry = draft->entries[i];
-        bool is_behind = entry->revision >= done->until_revision;
+        bool includes_it = entry->revision >= completion->until_revision;
         /* Of level 5, as members of a lower one must come to the same record. */
-        bool is_base = entry->newest_change_ms > 0 && entry->revision >= done->since_revision &&
-                       entry->revision < done->until_revision;
-        if ((is_behind && is_later(done->newest_change_ms, time_of(entry))) ||
-            (is_base && is_later(time_of(entry), done->newest_change_ms))) {
+        bool is_base = entry->newest_change_ms > 0 && entry->revision >= completion->since_revision &&
+                       entry->revision < completion->until_revision;
+        if ((includes_it && is_later(completion->newest_change_ms, time_of(entry))) ||
+            (is_base && is_later(time_of(entry), completion->newest_change_ms))) {
             return true;
         }
     }
     return false;
 }
 
-/* Without keys, @done comes from a feature level below 4, and there is nothing to compare. */
+/* Without keys, @completion comes from a feature level below 4, and there is nothing to compare. */
 void sr_backup_compare_clocks(struct sr_backup_draft *draft,
-                              const Strongroom__OffsiteComplete *done)
+                              const Strongroom__OffsiteComplete *completion)
 {
-    if (done->keys.len > 0 && done->until_revision > draft->record.clocks_revision &&
-        contradicts(draft, done)) {
-        draft->record.clocks_revision = done->until_revision;
+    if (completion->keys.len > 0 && completion->until_revision > draft->catalog.clocks_revision &&
+        has_clock_conflict(draft, completion)) {
+        draft->catalog.clocks_revision = completion->until_revision;
     }
 }
 
 /* ---- The window ---- */
 
 /* Whether changes continue @entry without a gap: it lies between the first and the last of them. */
-static bool is_followed(const Strongroom__OffsiteChain *changes,
+static bool has_incrementals(const Strongroom__OffsiteChain *incremental,
                         const Strongroom__OffsiteEntry *entry)
 {
-    return changes != NULL && changes->since_revision > 0 &&
-           entry->revision >= changes->since_revision && entry->revision <= changes->until_revision;
+    return incremental != NULL && incremental->since_revision > 0 &&
+           entry->revision >= incremental->since_revision && entry->revision <= incremental->until_revision;
 }
 
-static bool is_of_use(const Strongroom__OffsiteEntry *entry, const char *target)
+static bool is_usable(const Strongroom__OffsiteEntry *entry, const char *target)
 {
     return strcmp(entry->target, target) == 0 && entry->missing_ms == 0 &&
            (entry->drilled_ms == 0 || entry->proven);
@@ -89,27 +89,27 @@ static bool is_of_use(const Strongroom__OffsiteEntry *entry, const char *target)
 /* Whether a restore trusts the time of entry @at. If clocks ever contradicted each other, that
  * takes an earlier snapshot, and no contradiction since then. Otherwise the restore may take the
  * entry for a later one. */
-static bool is_dated(const Strongroom__OffsiteRecord *record, size_t at)
+static bool has_reliable_time(const Strongroom__OffsiteRecord *catalog, size_t at)
 {
-    const Strongroom__OffsiteEntry *entry = record->entry[at];
-    for (size_t i = at; i > 0 && record->clocks_revision > 0; i--) {
-        const Strongroom__OffsiteEntry *before = record->entry[i - 1];
+    const Strongroom__OffsiteEntry *entry = catalog->entry[at];
+    for (size_t i = at; i > 0 && catalog->clocks_revision > 0; i--) {
+        const Strongroom__OffsiteEntry *before = catalog->entry[i - 1];
         if (strcmp(before->target, entry->target) == 0 && before->missing_ms == 0 &&
             time_of(before) <= time_of(entry)) {
-            return record->clocks_revision <= before->revision;
+            return catalog->clocks_revision <= before->revision;
         }
     }
-    return record->clocks_revision == 0;
+    return catalog->clocks_revision == 0;
 }
 
 /* A restore up to a time starts with the newest snapshot that says an earlier one. So the window
  * has to end before the time of any snapshot behind its last revision. Returns the end, at most
  * @until_ms. */
-static uint64_t end_before_others(const Strongroom__OffsiteRecord *record,
+static uint64_t clamp_end_time(const Strongroom__OffsiteRecord *catalog,
                                   const struct sr_backup_window *window, uint64_t until_ms)
 {
-    for (size_t i = 0; i < record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = record->entry[i];
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
         if (strcmp(entry->target, window->first->target) == 0 &&
             entry->revision > window->until_revision && time_of(entry) <= until_ms) {
             until_ms = time_of(entry) - 1;
@@ -120,51 +120,51 @@ static uint64_t end_before_others(const Strongroom__OffsiteRecord *record,
 
 /* Set the times of the window. It starts at the first snapshot if the time of that one is certain.
  * Otherwise it starts at the next one, as the changes between them lead there whatever the clocks
- * said. @changes continue the first snapshot; NULL: there are none. If they go on after the start,
+ * said. @incremental continue the first snapshot; NULL: there are none. If they go on after the start,
  * but say an earlier time, no time is certain. */
-static void set_times(const Strongroom__OffsiteRecord *record, size_t first,
-                      const Strongroom__OffsiteChain *changes, struct sr_backup_window *window)
+static void set_times(const Strongroom__OffsiteRecord *catalog, size_t first,
+                      const Strongroom__OffsiteChain *incremental, struct sr_backup_window *window)
 {
-    const Strongroom__OffsiteEntry *entry = record->entry[first];
+    const Strongroom__OffsiteEntry *entry = catalog->entry[first];
     const Strongroom__OffsiteEntry *start = entry;
-    uint64_t from_ms = is_dated(record, first) ? time_of(entry) : 0;
-    for (size_t i = first + 1; i < record->n_entry && from_ms == 0 && changes != NULL; i++) {
-        const Strongroom__OffsiteEntry *next = record->entry[i];
-        if (is_of_use(next, entry->target) && is_followed(changes, next)) {
+    uint64_t from_ms = has_reliable_time(catalog, first) ? time_of(entry) : 0;
+    for (size_t i = first + 1; i < catalog->n_entry && from_ms == 0 && incremental != NULL; i++) {
+        const Strongroom__OffsiteEntry *next = catalog->entry[i];
+        if (is_usable(next, entry->target) && has_incrementals(incremental, next)) {
             start = next;
             from_ms = time_of(next) > time_of(entry) ? time_of(next) : time_of(entry);
         }
     }
-    uint64_t until_ms = changes == NULL ? from_ms : changes->newest_change_ms;
-    bool ends_there = changes == NULL || changes->until_revision == start->revision;
+    uint64_t until_ms = incremental == NULL ? from_ms : incremental->newest_change_ms;
+    bool ends_at_start = incremental == NULL || incremental->until_revision == start->revision;
     if (from_ms > 0 &&
-        (!is_later(from_ms, until_ms) || (ends_there && from_ms == time_of(start)))) {
-        until_ms = end_before_others(record, window, until_ms > from_ms ? until_ms : from_ms);
+        (!is_later(from_ms, until_ms) || (ends_at_start && from_ms == time_of(start)))) {
+        until_ms = clamp_end_time(catalog, window, until_ms > from_ms ? until_ms : from_ms);
         window->from_ms = until_ms < from_ms ? 0 : from_ms;
         window->until_ms = until_ms < from_ms ? 0 : until_ms;
     }
 }
 
-bool sr_backup_window(const Strongroom__OffsiteRecord *record, const char *target,
+bool sr_backup_window(const Strongroom__OffsiteRecord *catalog, const char *target,
                       struct sr_backup_window *ret)
 {
-    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, target, SR_ARCHIVE_CHANGES);
-    size_t first = record->n_entry;
-    bool goes_on = false;
-    for (size_t i = 0; i < record->n_entry && !goes_on; i++) {
-        if (is_of_use(record->entry[i], target)) {
+    const Strongroom__OffsiteChain *incremental = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
+    size_t first = catalog->n_entry;
+    bool is_continued = false;
+    for (size_t i = 0; i < catalog->n_entry && !is_continued; i++) {
+        if (is_usable(catalog->entry[i], target)) {
             first = i;
-            goes_on = is_followed(changes, record->entry[i]);
+            is_continued = has_incrementals(incremental, catalog->entry[i]);
         }
     }
-    if (first == record->n_entry) {
+    if (first == catalog->n_entry) {
         return false;
     }
-    const Strongroom__OffsiteEntry *entry = record->entry[first];
+    const Strongroom__OffsiteEntry *entry = catalog->entry[first];
     *ret = (struct sr_backup_window){.first = entry, .until_revision = entry->revision};
-    if (goes_on) {
-        ret->until_revision = changes->until_revision;
+    if (is_continued) {
+        ret->until_revision = incremental->until_revision;
     }
-    set_times(record, first, goes_on ? changes : NULL, ret);
+    set_times(catalog, first, is_continued ? incremental : NULL, ret);
     return true;
 }

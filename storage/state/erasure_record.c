@@ -223,7 +223,7 @@ void sr_erasure_holders_of(const struct sr_part *cluster, const struct sr_part *
                            const Strongroom__ErasureRecord *record, struct sr_key_holders *ret)
 {
     Strongroom__ClusterRecord *members = unpack(&strongroom__cluster_record__descriptor, cluster);
-    Strongroom__OffsiteRecord *catalogue = unpack(&strongroom__offsite_record__descriptor, backups);
+    Strongroom__OffsiteRecord *catalog = unpack(&strongroom__offsite_record__descriptor, backups);
     ret->count = 0;
     ret->everywhere = members->n_members > 0 ? record->erasures : 0;
     for (size_t i = 0; i < members->n_members; i++) {
@@ -232,15 +232,15 @@ void sr_erasure_holders_of(const struct sr_part *cluster, const struct sr_part *
         add_holder(ret, member->name, member->id, destroyed, destroyed);
     }
     ret->on_members = ret->everywhere;
-    for (size_t i = 0; i < catalogue->n_chain; i++) {
-        const Strongroom__OffsiteChain *chain = catalogue->chain[i];
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__OffsiteChain *chain = catalog->chain[i];
         const Strongroom__ErasureTarget *target = sr_erasure_target(record, chain->target);
         if (chain->kind == SR_ARCHIVE_FULL) {
             add_holder(ret, chain->target, 0, target->destroyed, target->settled);
         }
     }
     strongroom__cluster_record__free_unpacked(members, NULL);
-    strongroom__offsite_record__free_unpacked(catalogue, NULL);
+    strongroom__offsite_record__free_unpacked(catalog, NULL);
 }
 
 void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureRecord *record,

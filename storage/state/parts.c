@@ -19,7 +19,7 @@ const struct sr_part_row sr_part_rows[SR_PARTS] = {
                          .published = sr_cluster_part_published},
     [SR_PART_BACKUPS] = {.name = "offsite",
                          .secret_name = "offsite-secret",
-                         .secret_bytes = SR_ARCHIVE_SECRET_BYTES,
+                         .secret_bytes = SR_BACKUP_SECRET_BYTES,
                          .snapshot_flag = 1,
                          .stays = true,
                          .event = 5,

@@ -13,9 +13,9 @@
 #include "base/alloc.h"
 #include "base/secret.h"
 
-#define ATTEMPTS           6
+#define DEFAULT_ATTEMPTS           6
 #define ATTEMPTS_MAX       100
-#define PARTS_PARALLEL     3
+#define DEFAULT_UPLOAD_CONCURRENCY     3
 #define PART_BYTES         ((size_t)8 * 1024 * 1024)
 #define CONNECT_TIMEOUT_MS 10000
 #define STALL_TIMEOUT_MS   30000
@@ -179,15 +179,15 @@ static int check_texts(const struct sr_target_config *config, struct sr_err *err
 
 static int check_numbers(const struct sr_target_config *config, struct sr_err *err)
 {
-    if (config->parts_parallel > SR_TARGET_PARTS_PARALLEL_MAX) {
+    if (config->upload_concurrency > SR_TARGET_UPLOAD_CONCURRENCY_MAX) {
         return sr_err_set(err, SR_INVALID, "parts_parallel: at most %d",
-                          SR_TARGET_PARTS_PARALLEL_MAX);
+                          SR_TARGET_UPLOAD_CONCURRENCY_MAX);
     }
     if (config->part_bytes != 0 && (config->part_bytes < SR_TARGET_PART_BYTES_MIN ||
                                     config->part_bytes > SR_TARGET_PART_BYTES_MAX)) {
         return sr_err_set(err, SR_INVALID, "part_bytes: between 5 and 64 MiB");
     }
-    if (config->attempts > ATTEMPTS_MAX) {
+    if (config->max_attempts > ATTEMPTS_MAX) {
         return sr_err_set(err, SR_INVALID, "attempts: at most %d", ATTEMPTS_MAX);
     }
     return SR_OK;
@@ -210,13 +210,13 @@ static void take_settings(struct sr_s3 *s3, const struct sr_target_config *confi
     s3->acl = copy(config->acl);
     s3->sse_kms_key = copy(config->sse_kms_key);
     s3->sse = config->sse;
-    s3->lock = config->lock;
+    s3->object_lock_mode = config->object_lock_mode;
     s3->checksum_sha256 = config->checksum_sha256;
     s3->virtual_host = config->virtual_host;
-    s3->has_residency = config->regions_allowed_count > 0;
+    s3->has_residency = config->allowed_regions_count > 0;
     s3->bytes_per_second = config->bytes_per_second;
-    s3->attempts = config->attempts == 0 ? ATTEMPTS : config->attempts;
-    s3->parts_parallel = config->parts_parallel == 0 ? PARTS_PARALLEL : config->parts_parallel;
+    s3->max_attempts = config->max_attempts == 0 ? DEFAULT_ATTEMPTS : config->max_attempts;
+    s3->upload_concurrency = config->upload_concurrency == 0 ? DEFAULT_UPLOAD_CONCURRENCY : config->upload_concurrency;
     s3->part_bytes = config->part_bytes == 0 ? PART_BYTES : (size_t)config->part_bytes;
     snprintf(s3->base.region, sizeof(s3->base.region), "%s", s3->region);
 }
@@ -306,7 +306,7 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     if (status == SR_OK && s3->has_residency) {
         status = check_location(s3, region, err);
     }
-    if (status != SR_OK || s3->lock == SR_TARGET_LOCK_NONE) {
+    if (status != SR_OK || s3->object_lock_mode == SR_TARGET_LOCK_NONE) {
         return status;
     }
     status = ask_bucket(s3, "object-lock=", on_lock, &locks, err);

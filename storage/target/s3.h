@@ -40,10 +40,10 @@ struct sr_s3 {
     char *storage_class, *sse_kms_key, *acl;
     bool acl_refused; /* the server refused the default one */
     enum sr_target_sse sse;
-    enum sr_target_lock lock;
+    enum sr_target_lock object_lock_mode;
     bool checksum_sha256;
-    unsigned attempts;
-    unsigned parts_parallel;
+    unsigned max_attempts;
+    unsigned upload_concurrency;
     size_t part_bytes;
     uint64_t bytes_per_second;
 };

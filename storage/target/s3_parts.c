@@ -115,7 +115,7 @@ static void grow_sent(struct sr_s3_put *put)
 /* Share the rate limit among the parts. 0: no limit. */
 static uint64_t part_speed(const struct sr_s3 *s3)
 {
-    uint64_t speed = s3->bytes_per_second / s3->parts_parallel;
+    uint64_t speed = s3->bytes_per_second / s3->upload_concurrency;
     return s3->bytes_per_second > 0 && speed == 0 ? 1 : speed;
 }
 

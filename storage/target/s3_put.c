@@ -20,7 +20,7 @@
 
 static const char *lock_mode(const struct sr_s3_put *put)
 {
-    return put->s3->lock == SR_TARGET_LOCK_COMPLIANCE ? "COMPLIANCE" : "GOVERNANCE";
+    return put->s3->object_lock_mode == SR_TARGET_LOCK_COMPLIANCE ? "COMPLIANCE" : "GOVERNANCE";
 }
 
 static void lock_date(const struct sr_s3_put *put, char out[DATE_MAX])
@@ -236,7 +236,7 @@ int sr_s3_put_begin(struct sr_target *target, const char *name,
     put->part_bytes = options->single_request_bytes > put->s3->part_bytes
                           ? options->single_request_bytes
                           : put->s3->part_bytes;
-    put->part_count = put->s3->parts_parallel + 1;
+    put->part_count = put->s3->upload_concurrency + 1;
     *ret = &put->base;
     return SR_OK;
 }

@@ -29,7 +29,7 @@ struct sr_s3_put {
     struct sr_s3 *s3;
     size_t part_bytes;
     char upload[SR_S3_TEXT_MAX]; /* "": everything fits into one part so far */
-    struct sr_s3_part parts[SR_TARGET_PARTS_PARALLEL_MAX + 1];
+    struct sr_s3_part parts[SR_TARGET_UPLOAD_CONCURRENCY_MAX + 1];
     unsigned part_count; /* parts_parallel, and one that is being filled */
     struct sr_s3_part *filling;
     struct sr_s3_sent *sent; /* by number - 1 */

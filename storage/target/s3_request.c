@@ -246,7 +246,7 @@ static bool put_off(struct sr_s3_request *request)
     }
     /* With new credentials it is a new request, so it is tried even after the last attempt. */
     if (request->verdict.credentials ? !has_other_credentials(request)
-                                     : request->attempt >= request->s3->attempts) {
+                                     : request->attempt >= request->s3->max_attempts) {
         return false;
     }
     if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {

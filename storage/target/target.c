@@ -55,15 +55,15 @@ static int check_name(const char *name, struct sr_err *err)
 
 static int check_residency(const struct sr_target_config *config, struct sr_err *err)
 {
-    if (config->regions_allowed_count == 0) {
+    if (config->allowed_regions_count == 0) {
         return SR_OK;
     }
     if (config->region == NULL) {
         return sr_err_set(err, SR_REFUSED,
                           "residency is configured, but not the region of this target");
     }
-    for (size_t i = 0; i < config->regions_allowed_count; i++) {
-        if (strcmp(config->regions_allowed[i], config->region) == 0) {
+    for (size_t i = 0; i < config->allowed_regions_count; i++) {
+        if (strcmp(config->allowed_regions[i], config->region) == 0) {
             return SR_OK;
         }
     }
@@ -108,7 +108,7 @@ int sr_target_open(const struct sr_target_config *config, struct sr_target **ret
         return sr_err_prefix(err, "%.*s", (int)size, config->url);
     }
     snprintf(target->title, sizeof(target->title), "%.*s", (int)size, config->url);
-    target->can_lock = config->lock != SR_TARGET_LOCK_NONE;
+    target->can_lock = config->object_lock_mode != SR_TARGET_LOCK_NONE;
     *ret = target;
     return SR_OK;
 }

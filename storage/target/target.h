@@ -44,7 +44,7 @@
 /* Parts of a multipart upload. S3 sets the minimum; memory sets the maximum. */
 #define SR_TARGET_PART_BYTES_MIN     ((uint64_t)5 * 1024 * 1024)
 #define SR_TARGET_PART_BYTES_MAX     ((uint64_t)64 * 1024 * 1024)
-#define SR_TARGET_PARTS_PARALLEL_MAX 8
+#define SR_TARGET_UPLOAD_CONCURRENCY_MAX 8
 
 /* The folder of objects whose unfinished files sr_target_clean can tell from others in a directory.
  */
@@ -65,8 +65,8 @@ struct sr_target_config {
     const char *region;
     /* Residency. If this list is not empty, open refuses a target whose region is not in it, and
      * probe refuses a bucket that is really in another region. */
-    const char *const *regions_allowed;
-    size_t regions_allowed_count;
+    const char *const *allowed_regions;
+    size_t allowed_regions_count;
     uint64_t bytes_per_second; /* for uploads, and for downloads; 0: no limit */
 
     /* S3 only, from here on. */
@@ -86,30 +86,30 @@ struct sr_target_config {
     const char *acl;
     enum sr_target_sse sse;
     const char *sse_kms_key;     /* with SR_TARGET_SSE_KMS; NULL: the bucket's own */
-    enum sr_target_lock lock;    /* mode of the lock that sr_target_put_options asks for */
+    enum sr_target_lock object_lock_mode;    /* mode of the lock that sr_target_put_options asks for */
     bool checksum_sha256;        /* also send x-amz-checksum-sha256, which the target then stores */
     const char *proxy;           /* http://, https:// or socks5h://HOST:PORT */
     const char *ca_file;         /* PEM; default: the system's */
-    unsigned parts_parallel;     /* default 3 */
+    unsigned upload_concurrency;     /* default 3 */
     uint64_t part_bytes;         /* default 8 MiB; 10,000 of them are the largest object */
     unsigned connect_timeout_ms; /* default 10000 */
     unsigned stall_timeout_ms;   /* the longest time in which nothing moves; default 30000 */
-    unsigned attempts;           /* of each request; default 6, with a back-off from 200 ms to 20 s
+    unsigned max_attempts;           /* of each request; default 6, with a back-off from 200 ms to 20 s
                                   * or as long as Retry-After says (at most 60 s) */
 };
 
 /* The settings of @config for another place, @url, where nothing is locked or stored cold. A
  * directory takes only those that it knows. */
-static inline struct sr_target_config sr_target_config_beside(struct sr_target_config config,
+static inline struct sr_target_config sr_target_config_for_url(struct sr_target_config config,
                                                               const char *url)
 {
     if (strncmp(url, "file:", strlen("file:")) == 0) {
         config = (struct sr_target_config){.region = config.region,
-                                           .regions_allowed = config.regions_allowed,
-                                           .regions_allowed_count = config.regions_allowed_count};
+                                           .allowed_regions = config.allowed_regions,
+                                           .allowed_regions_count = config.allowed_regions_count};
     }
     config.url = url;
-    config.lock = SR_TARGET_LOCK_NONE;
+    config.object_lock_mode = SR_TARGET_LOCK_NONE;
     config.storage_class = NULL;
     return config;
 }

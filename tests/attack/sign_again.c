@@ -21,12 +21,12 @@ static void must(int status, const struct sr_err *err)
     }
 }
 
-static struct sr_archive_secret *steal(const char *config_path)
+static struct sr_backup_secret *steal(const char *config_path)
 {
     struct sr_config *config = NULL;
     struct sr_datadir dir;
     struct sr_store *store = NULL;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     must(sr_config_load(config_path, &config, &err), &err);
     must(sr_datadir_open(config, &dir, &err), &err);
@@ -36,7 +36,7 @@ static struct sr_archive_secret *steal(const char *config_path)
                                        .member_id = dir.member_id,
                                        .feature_level = SR_FEATURE_LEVEL};
     must(sr_store_open(&options, &store, &err), &err);
-    must(sr_store_archive_secret(store, &secret, &err), &err);
+    must(sr_store_backup_secret(store, &secret, &err), &err);
     sr_store_close(store);
     sr_datadir_close(&dir);
     sr_config_free(config);
@@ -86,7 +86,7 @@ int main(int argc, char **argv)
     if (argc != 5) {
         return 2;
     }
-    struct sr_archive_secret *secret = steal(argv[1]);
+    struct sr_backup_secret *secret = steal(argv[1]);
     struct sr_manifest *manifest = read_manifest(argv[2]);
     Strongroom__Manifest *said = manifest->said;
     said->sequence = strtoull(argv[3], NULL, 10);
@@ -100,6 +100,6 @@ int main(int argc, char **argv)
     write_manifest(argv[2], name, &content);
     sr_buf_close(&content);
     sr_manifest_free(manifest);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     return 0;
 }

@@ -58,7 +58,7 @@ static void as_it_is(const uint8_t *data, size_t size)
 static void header_for(struct sr_bytes chunk, struct sr_archive_header *ret)
 {
     struct sr_snapshot_header snapshot;
-    struct sr_changes_header changes;
+    struct sr_incremental_header changes;
 
     *ret = (struct sr_archive_header){.kind = SR_ARCHIVE_FULL};
     if (sr_snapshot_header_unpack(chunk, &snapshot, NULL) == SR_OK) {
@@ -66,8 +66,8 @@ static void header_for(struct sr_bytes chunk, struct sr_archive_header *ret)
         ret->index = snapshot.state.applied_index;
         ret->term = snapshot.state.term;
         ret->revision = snapshot.state.revision;
-    } else if (sr_changes_header_unpack(chunk, &changes, NULL) == SR_OK) {
-        ret->kind = SR_ARCHIVE_CHANGES;
+    } else if (sr_incremental_header_unpack(chunk, &changes, NULL) == SR_OK) {
+        ret->kind = SR_ARCHIVE_INCREMENTAL;
         ret->cluster_id = changes.cluster_id;
         ret->index = changes.info.index;
         ret->term = changes.info.term;

@@ -73,12 +73,12 @@ static void read_key(struct sr_bytes text)
 
 static void unwrap(struct sr_bytes wrapped)
 {
-    static struct sr_archive_secret *secret;
-    uint8_t packed[SR_ARCHIVE_SECRET_BYTES] = {1};
+    static struct sr_backup_secret *secret;
+    uint8_t packed[SR_BACKUP_SECRET_BYTES] = {1};
     uint8_t dek[SR_KEY_BYTES];
     struct sr_err err;
     if (secret == NULL) {
-        sr_check(sr_archive_secret_unpack(packed, &secret, &err) == SR_OK);
+        sr_check(sr_backup_secret_unpack(packed, &secret, &err) == SR_OK);
     }
     struct sr_archive_keyring ring = {.secret = secret};
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);

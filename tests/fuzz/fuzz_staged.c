@@ -47,7 +47,7 @@ static struct sr_staged *open_staged(const uint8_t *choice)
 static bool header_of(struct sr_bytes chunk, struct sr_archive_header *ret)
 {
     struct sr_snapshot_header snapshot;
-    struct sr_changes_header changes;
+    struct sr_incremental_header changes;
     if (sr_snapshot_header_unpack(chunk, &snapshot, NULL) == SR_OK) {
         *ret = (struct sr_archive_header){.kind = SR_ARCHIVE_FULL,
                                           .cluster_id = snapshot.cluster_id,
@@ -56,8 +56,8 @@ static bool header_of(struct sr_bytes chunk, struct sr_archive_header *ret)
                                           .term = snapshot.state.term};
         return true;
     }
-    if (sr_changes_header_unpack(chunk, &changes, NULL) == SR_OK) {
-        *ret = (struct sr_archive_header){.kind = SR_ARCHIVE_CHANGES,
+    if (sr_incremental_header_unpack(chunk, &changes, NULL) == SR_OK) {
+        *ret = (struct sr_archive_header){.kind = SR_ARCHIVE_INCREMENTAL,
                                           .cluster_id = changes.cluster_id,
                                           .since = changes.info.since,
                                           .revision = changes.info.until,

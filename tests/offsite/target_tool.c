@@ -9,7 +9,7 @@
  *   head OBJECT | list PREFIX | remove OBJECT | probe | probe-writing | clean AGE_MS [PREFIX]
  *
  * NAME=VALUE: fields of struct sr_target_config and struct sr_target_put_options;
- * regions_allowed with commas. Output: one line "object NAME SIZE MODIFIED_MS RETAIN_UNTIL_MS" for
+ * allowed_regions with commas. Output: one line "object NAME SIZE MODIFIED_MS RETAIN_UNTIL_MS" for
  * each object, then "stats REQUESTS RETRIES SENT RECEIVED", then the name of the status, and on
  * the next line the sentence when it is not OK. Exit code 0, 1 when it failed, 2 for bad usage.
  */
@@ -84,15 +84,15 @@ static bool set_number(struct tool *tool, const char *name, unsigned long long v
     } else if (strcmp(name, "part_bytes") == 0) {
         config->part_bytes = value;
     } else if (strcmp(name, "parts_parallel") == 0) {
-        config->parts_parallel = (unsigned)value;
+        config->upload_concurrency = (unsigned)value;
     } else if (strcmp(name, "connect_timeout_ms") == 0) {
         config->connect_timeout_ms = (unsigned)value;
     } else if (strcmp(name, "stall_timeout_ms") == 0) {
         config->stall_timeout_ms = (unsigned)value;
     } else if (strcmp(name, "attempts") == 0) {
-        config->attempts = (unsigned)value;
+        config->max_attempts = (unsigned)value;
     } else if (strcmp(name, "lock") == 0) {
-        config->lock = (enum sr_target_lock)value;
+        config->object_lock_mode = (enum sr_target_lock)value;
     } else if (strcmp(name, "sse") == 0) {
         config->sse = (enum sr_target_sse)value;
     } else if (strcmp(name, "checksum_sha256") == 0) {
@@ -120,12 +120,12 @@ static void set_field(struct tool *tool, char *text)
         *field = value;
     } else if (strcmp(text, "regions_allowed") == 0) {
         for (char *region = strtok(value, ","); region != NULL; region = strtok(NULL, ",")) {
-            if (tool->config.regions_allowed_count == REGIONS_MAX) {
+            if (tool->config.allowed_regions_count == REGIONS_MAX) {
                 bad_usage("too many regions");
             }
-            tool->regions[tool->config.regions_allowed_count++] = region;
+            tool->regions[tool->config.allowed_regions_count++] = region;
         }
-        tool->config.regions_allowed = tool->regions;
+        tool->config.allowed_regions = tool->regions;
     } else if (!set_number(tool, text, strtoull(value, NULL, 10))) {
         bad_usage(text);
     }

@@ -77,7 +77,7 @@ static inline void show(struct years *years)
 }
 
 /* Restore @wish of @place, and compare. */
-static inline int64_t check_restore(struct years *years, const struct sr_plan_wish *wish,
+static inline int64_t check_restore(struct years *years, const struct sr_restore_options *wish,
                                     const struct model *model,
                                     const struct sr_archive_keyring *ring)
 {
@@ -94,8 +94,8 @@ static inline int64_t check_restore(struct years *years, const struct sr_plan_wi
             print_error("note: %s\n", plan->notes[i]);
         }
         show(years);
-        for (size_t i = 0; i < plan->changes_count; i++) {
-            const Strongroom__Manifest *said = plan->changes[i]->said;
+        for (size_t i = 0; i < plan->incremental_count; i++) {
+            const Strongroom__Manifest *said = plan->incrementals[i]->said;
             print_error("changes %llu: %lld to %lld, begun %llu, newest %llu\n",
                         (unsigned long long)said->sequence, (long long)said->since_revision,
                         (long long)said->until_revision, (unsigned long long)said->begun_ms,
@@ -118,25 +118,25 @@ static inline int64_t check_restore(struct years *years, const struct sr_plan_wi
 static inline int64_t shipped_until(const Strongroom__OffsiteRecord *record, const char *name)
 {
     const Strongroom__OffsiteChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
-    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, name, SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, name, SR_ARCHIVE_INCREMENTAL);
     return changes != NULL && changes->until_revision > full->until_revision
                ? changes->until_revision
                : full->until_revision;
 }
 
-static inline void check_with_secret(struct years *years, const struct sr_plan_wish *wish)
+static inline void check_with_secret(struct years *years, const struct sr_restore_options *wish)
 {
     struct sr_archive_keyring ring = {0};
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_archive_secret(years->world->fixture.store, &secret, &err), &err);
+    fixture_ok(sr_store_backup_secret(years->world->fixture.store, &secret, &err), &err);
     ring.secret = secret;
     (void)check_restore(years, wish, &years->model, &ring);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
 }
 
 /* Whoever has nothing but the recovery key of now gets the newest state. */
-static inline void check_with_recovery_key(struct years *years, struct sr_plan_wish wish)
+static inline void check_with_recovery_key(struct years *years, struct sr_restore_options wish)
 {
     const struct sr_archive_keyring ring = {.recovery_private = years->world->recovery};
     if (years->new_keys == 0 && chance(years, 10) == 0) {
@@ -186,7 +186,7 @@ static inline void check_living(struct years *years)
     const char *name = world->target.name;
     struct sr_backup_window window;
     const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
-    struct sr_plan_wish wish = {.cluster_id = sr_backup_place(record, name, FIXTURE_CLUSTER)};
+    struct sr_restore_options wish = {.cluster_id = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     if (newest != NULL && sr_backup_can_open(record, newest) && chance(years, 2) == 0 &&
         newest->missing_ms == 0) {
         wish.public_key = record->public_key.data; /* it has signed a snapshot that is there */
@@ -214,7 +214,7 @@ static inline void check_lost(struct years *years)
     for (size_t i = 0; i < years->lost_count && !years->place.away; i++) {
         const struct lost *lost = &years->lost[i];
         const struct sr_archive_keyring ring = {.secret = lost->secret};
-        const struct sr_plan_wish wish = {.cluster_id = lost->place};
+        const struct sr_restore_options wish = {.cluster_id = lost->place};
         int64_t reached = lost->revision > 0 ? check_restore(years, &wish, &lost->model, &ring) : 0;
         if (reached < lost->revision) { /* there may be more than its catalogue had for that name */
             fail_msg(

@@ -77,7 +77,7 @@ static inline void event_lose(struct years *years)
     Strongroom__OffsiteRecord *record = world_record(years->world);
     const char *name = years->world->target.name;
     const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
-    uint64_t id = sr_backup_place(record, name, FIXTURE_CLUSTER);
+    uint64_t id = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER);
     bool all = chance(years, 2) == 0;
     for (size_t i = place->count; i > 0 && newest != NULL; i--) {
         struct sr_object_parts parts;
@@ -136,8 +136,8 @@ static inline void remember_lost(struct years *years)
     const char *name = world->target.name;
     const Strongroom__OffsiteChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
     *lost = (struct lost){.model = years->model,
-                          .place = sr_backup_place(record, name, FIXTURE_CLUSTER)};
-    fixture_ok(sr_store_archive_secret(world->fixture.store, &lost->secret, &err), &err);
+                          .place = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
+    fixture_ok(sr_store_backup_secret(world->fixture.store, &lost->secret, &err), &err);
     if (full != NULL && full->last_sequence > 0 && years->harmed == 0) {
         lost->revision = shipped_until(record, name);
     }

@@ -95,9 +95,9 @@ static inline void take_chunk(struct restored *to, const struct sr_snapshot_chun
     struct sr_reader reader = sr_reader_of(chunk->data.data, chunk->data.size);
     struct sr_err err = {0};
     int kind = sr_read_u8(&reader);
-    if (kind == SR_CHANGES_MARK) {
-        struct sr_archive_mark mark;
-        fixture_ok(sr_changes_mark_unpack(chunk->data, &mark, &err), &err);
+    if (kind == SR_INCREMENTAL_MARKER) {
+        struct sr_time_marker mark;
+        fixture_ok(sr_time_marker_unpack(chunk->data, &mark, &err), &err);
         to->ended = to->ended || (to->until_ms != 0 && mark.time_ms > to->until_ms);
         to->revision = to->ended || mark.revision > to->bound ? to->revision : mark.revision;
     }

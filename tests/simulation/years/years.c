@@ -43,7 +43,7 @@ int nanosleep(const struct timespec *span, struct timespec *left)
 
 /* ---- Clusters ---- */
 
-static void choose_policy(struct years *years, struct sr_config_offsite *config)
+static void choose_policy(struct years *years, struct sr_config_backup *config)
 {
     static const uint64_t every_ms[] = {DAY, 2 * DAY, 7 * DAY};
     if (years->seed == 0) {
@@ -103,7 +103,7 @@ static void compact_some(struct years *years)
     struct fixture *fixture = &years->world->fixture;
     Strongroom__OffsiteRecord *record = world_record(years->world);
     int64_t revision = sr_store_revision(fixture->store);
-    sr_store_keep_after(fixture->store, sr_backup_shipped_until(record));
+    sr_store_keep_after(fixture->store, sr_backup_uploaded_revision(record));
     world_record_free(record);
     (void)apply(fixture, compact(revision - (int64_t)chance(years, 3)));
     sr_arena_reset(&commands_arena);
@@ -170,8 +170,8 @@ static void drill(struct years *years)
     Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
     if (newest != NULL && newest->drilled_ms == 0 && newest->missing_ms == 0 &&
         sr_backup_can_open(record, newest) && !years->place.away && years->harmed == 0) {
-        const struct sr_plan_wish wish = {
-            .cluster_id = sr_backup_place(record, world->target.name, FIXTURE_CLUSTER),
+        const struct sr_restore_options wish = {
+            .cluster_id = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER),
             .public_key = record->public_key.data,
             .target = world->target.name,
             .sequence = newest->sequence};
@@ -224,7 +224,7 @@ static void run(uint64_t seed, uint64_t days, uint64_t end_ns)
     fflush(stdout);
     for (size_t i = 0; i < years.lost_count; i++) {
         model_close(&years.lost[i].model);
-        sr_archive_secret_free(years.lost[i].secret);
+        sr_backup_secret_free(years.lost[i].secret);
     }
     living = NULL;
     world_close(years.world);

@@ -19,7 +19,7 @@
 /* A cluster that is no more, and what it had shipped when it was lost. */
 struct lost {
     struct model model;
-    struct sr_archive_secret *secret;
+    struct sr_backup_secret *secret;
     uint64_t place;
     int64_t revision; /* that can be reached; 0: none */
 };
@@ -71,7 +71,7 @@ static inline void years_forget_times(struct years *years)
 {
     Strongroom__OffsiteRecord *record = world_record(years->world);
     const Strongroom__OffsiteChain *changes =
-        sr_backup_chain(record, years->world->target.name, SR_ARCHIVE_CHANGES);
+        sr_backup_chain(record, years->world->target.name, SR_ARCHIVE_INCREMENTAL);
     int64_t shipped = changes == NULL ? 0 : changes->until_revision;
     for (int64_t i = years->model.revision; i > shipped && !years->model.moments[i].is_late; i--) {
         years->model.moments[i].is_late = true;

@@ -58,7 +58,7 @@ static inline int archive_put(void *arg, const void *data, size_t size, struct s
 struct archive_bytes {
     struct sr_bytes bytes;
     size_t at;
-    size_t most; /* at a time; 0: any */
+    size_t read_bytes_max; /* at a time; 0: any */
 };
 
 static inline int archive_get(void *arg, void *data, size_t size, size_t *ret_size,
@@ -69,8 +69,8 @@ static inline int archive_get(void *arg, void *data, size_t size, size_t *ret_si
 
     (void)err;
     size = size < left ? size : left;
-    if (from->most > 0 && size > from->most) {
-        size = from->most;
+    if (from->read_bytes_max > 0 && size > from->read_bytes_max) {
+        size = from->read_bytes_max;
     }
     if (size > 0) {
         memcpy(data, from->bytes.data + from->at, size);
@@ -108,29 +108,29 @@ static inline struct sr_buf archive_full(struct fixture *fixture, struct sr_arch
     return buf;
 }
 
-static inline struct sr_buf archive_changes(struct fixture *fixture, int64_t since, int64_t until,
-                                            const struct sr_archive_mark *marks, size_t count,
+static inline struct sr_buf archive_incremental(struct fixture *fixture, int64_t since, int64_t until,
+                                            const struct sr_time_marker *markers, size_t count,
                                             uint64_t time_ms, struct sr_archive_info *ret)
 {
     struct sr_archive_options options = {
-        .keys = &archive_keys, .marks = marks, .mark_count = count, .time_ms = time_ms};
+        .keys = &archive_keys, .marks = markers, .mark_count = count, .time_ms = time_ms};
     struct sr_buf buf = {0};
     struct sr_archive_sink sink = {.put = archive_put, .arg = &buf};
     struct sr_err err = {0};
 
-    fixture_ok(sr_archive_write_changes(fixture->store, since, until, &options, &sink, ret, &err),
+    fixture_ok(sr_archive_write_incremental(fixture->store, since, until, &options, &sink, ret, &err),
                &err);
     assert_int_equal(ret->bytes, buf.size);
     return buf;
 }
 
-static inline int archive_changes_fail(struct fixture *fixture, int64_t since, struct sr_err *err)
+static inline int archive_incremental_fail(struct fixture *fixture, int64_t since, struct sr_err *err)
 {
     struct sr_archive_options options = {.keys = &archive_keys};
     struct sr_buf buf = {0};
     struct sr_archive_sink sink = {.put = archive_put, .arg = &buf};
     struct sr_archive_info info;
-    int rc = sr_archive_write_changes(fixture->store, since, 0, &options, &sink, &info, err);
+    int rc = sr_archive_write_incremental(fixture->store, since, 0, &options, &sink, &info, err);
 
     assert_int_equal(buf.size, 0);
     sr_buf_close(&buf);
@@ -164,7 +164,7 @@ static inline struct sr_staged *archive_staged(const struct sr_staged_options *o
 static inline int archive_stage(struct sr_staged *staged, const struct sr_buf *archive,
                                 struct sr_err *err)
 {
-    struct archive_bytes from = {.bytes = archive_of(archive), .most = 1000};
+    struct archive_bytes from = {.bytes = archive_of(archive), .read_bytes_max = 1000};
     struct sr_archive_source source = {.get = archive_get, .arg = &from};
 
     return sr_staged_put_archive(staged, &source, &archive_keys, NULL, err);

@@ -60,12 +60,12 @@ static void test_five_in_a_day_and_three_kills(void **state)
         assert_in_range(record->entry[i + 1]->begun_ms, slots[i], slots[i] + 2 * MINUTE);
     }
     assert_int_equal(world->claims, 6 + 2); /* the third kill was not noticed by anybody */
-    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(changes->until_revision, sr_store_revision(world->fixture.store));
     size_t chained = 0;
     assert_int_equal(world_check_manifests(world, SR_ARCHIVE_FULL, &chained), 6);
     assert_int_equal(chained, 6);
-    assert_int_equal(world_check_manifests(world, SR_ARCHIVE_CHANGES, &chained),
+    assert_int_equal(world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained),
                      changes->completed);
     assert_int_equal(chained, changes->completed);
     world_record_free(record);
@@ -243,7 +243,7 @@ static void test_changes_follow_within_seconds(void **state)
         put_some(world, 5);
         world_run(world, 12 * SECOND, SECOND);
         Strongroom__OffsiteRecord *record = world_record(world);
-        const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+        const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
         assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
         assert_int_equal(chain->completed, i + 1);
         sr_backup_job_measure(&world->members[0].changes, record);
@@ -253,7 +253,7 @@ static void test_changes_follow_within_seconds(void **state)
     /* Nothing new: nothing is shipped. */
     world_run(world, HOUR, 10 * SECOND);
     size_t chained = 0;
-    assert_int_equal(world_check_manifests(world, SR_ARCHIVE_CHANGES, &chained), 20);
+    assert_int_equal(world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 20);
     assert_int_equal(chained, 20);
     put_some(world, 5);
     world->leader = 0;
@@ -290,10 +290,10 @@ static void test_changes_that_were_compacted_begin_anew(void **state)
     world_run(world, MINUTE, SECOND);
     Strongroom__OffsiteRecord *record = world_record(world);
     assert_int_equal(record->n_entry, 2);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     size_t chained = 0;
-    size_t there = world_check_manifests(world, SR_ARCHIVE_CHANGES, &chained);
+    size_t there = world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained);
     assert_int_equal(chained, there); /* it says what it leaves out, and is one chain */
     assert_int_equal(there, 2);
     world_record_free(record);
@@ -316,7 +316,7 @@ static void test_a_restart_keeps_what_is_yet_to_be_shipped(void **state)
     }
     fixture_flush(&world->fixture);
     Strongroom__OffsiteRecord *record = world_record(world);
-    sr_store_keep_after(world->fixture.store, sr_backup_shipped_until(record));
+    sr_store_keep_after(world->fixture.store, sr_backup_uploaded_revision(record));
     world_record_free(record);
     applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
     fixture_flush(&world->fixture);
@@ -330,7 +330,7 @@ static void test_a_restart_keeps_what_is_yet_to_be_shipped(void **state)
     world->leader = 1;
     world_run(world, MINUTE, SECOND);
     record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(record->n_entry, 1); /* nobody needed another */
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     assert_int_equal(chain->since_revision, record->entry[0]->revision);

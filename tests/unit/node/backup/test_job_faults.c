@@ -98,10 +98,10 @@ static void test_a_completion_that_is_proposed_twice_counts_once(void **state)
         assert_null(member->intercept);
     }
     size_t chained = 0;
-    assert_int_equal(manifests(world, SR_ARCHIVE_CHANGES, &chained), 3);
+    assert_int_equal(manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 3);
     assert_int_equal(chained, 3);
     Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->completed, 3);
     assert_int_equal(chain->last_sequence, 3);
     world_record_free(record);
@@ -140,7 +140,7 @@ static void check_succeeded(enum sr_archive_kind kind, unsigned completions)
     struct world *world = world_open(DAY);
     struct member *member = alone(world, 2);
     size_t chained = 0;
-    if (kind == SR_ARCHIVE_CHANGES) {
+    if (kind == SR_ARCHIVE_INCREMENTAL) {
         world_run(world, 5 * SECOND, SECOND);
         put_some(world, 2);
     }
@@ -161,7 +161,7 @@ static void test_what_counts_is_not_taken_back_by_who_did_not_hear_of_it(void **
 {
     (void)state;
     check_succeeded(SR_ARCHIVE_FULL, 2);
-    check_succeeded(SR_ARCHIVE_CHANGES, 3);
+    check_succeeded(SR_ARCHIVE_INCREMENTAL, 3);
 }
 
 /* ---- Claims that cannot be given back ---- */
@@ -213,16 +213,16 @@ static void test_who_may_not_ship_any_more_lets_its_claim_go(void **state)
     put_some(world, 2);
     world_run(world, 15 * SECOND, SECOND);
     Strongroom__OffsiteRecord *record = world_record(world);
-    assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_CHANGES)->member_id, 2);
+    assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_INCREMENTAL)->member_id, 2);
     world_record_free(record);
     member->learns = true;
     world->members[2].dead = false;
     put_some(world, 2);
     world_run(world, MINUTE, SECOND);
     record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
-    assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_CHANGES)->member_id, 3);
+    assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_INCREMENTAL)->member_id, 3);
     world_record_free(record);
     world_close(world);
 }
@@ -248,7 +248,7 @@ static bool hang_before_completion(struct member *member, const Strongroom__Offs
     if (change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE) {
         member->intercept = NULL;
         hang(member, SR_BACKUP_JOB_STALL_MS - MINUTE);
-        assert_int_equal(sr_gauge_read(&member->world->members[2].full.metrics.shipping), 0);
+        assert_int_equal(sr_gauge_read(&member->world->members[2].full.metrics.in_progress), 0);
         assert_int_equal(entries(member->world), 0);
         hang(member, 2 * MINUTE);
         assert_int_equal(entries(member->world), 1);
@@ -271,7 +271,7 @@ static void test_who_hangs_is_succeeded(void **state)
     assert_int_equal(record->entry[0]->member_id, 3);
     assert_int_equal(record->entry[0]->sequence, 2);
     world_record_free(record);
-    assert_int_equal(sr_counter_read(&member->full.metrics.shipped), 0);
+    assert_int_equal(sr_counter_read(&member->full.metrics.completed), 0);
     assert_int_equal(manifests(world, SR_ARCHIVE_FULL, &chained), 1);
     assert_int_equal(chained, 1);
     world_close(world);
@@ -356,7 +356,7 @@ static void test_a_clock_that_is_set_back_meanwhile_hinders_nothing(void **state
     world_run(world, 15 * SECOND, SECOND);
     size_t chained = 0;
     assert_int_equal(manifests(world, SR_ARCHIVE_FULL, &chained), 1);
-    assert_int_equal(manifests(world, SR_ARCHIVE_CHANGES, &chained), 1);
+    assert_int_equal(manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 1);
     assert_int_equal(sr_gauge_read(&member->full.metrics.last_duration_ms), 0);
     world_close(world);
 }
@@ -379,7 +379,7 @@ static bool lose_what_stays(struct member *member, const Strongroom__OffsiteChan
     assert_int_equal(mkdir(path, 0700), 0);
     sr_free(objects.names);
     member->dead = true;
-    *ret = SR_API_OFFSITE_LOST;
+    *ret = SR_API_BACKUP_CLAIM_LOST;
     return true;
 }
 
@@ -404,7 +404,7 @@ static bool refuse_claims(struct member *member, const Strongroom__OffsiteChange
                           enum sr_api_error *ret)
 {
     (void)member;
-    *ret = SR_API_OFFSITE_FULL;
+    *ret = SR_API_BACKUP_CATALOG_FULL;
     claims_refused += is_of(change, SR_ARCHIVE_FULL);
     return is_of(change, SR_ARCHIVE_FULL);
 }

@@ -11,7 +11,7 @@ struct picture {
     struct sr_buf *files[2];
 };
 
-static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_CHANGES};
+static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
 
 static struct picture take_picture(struct world *world)
 {
@@ -56,14 +56,14 @@ static void live(struct world *world, unsigned count)
 static uint64_t place_of(struct world *world)
 {
     Strongroom__OffsiteRecord *record = world_record(world);
-    uint64_t place = sr_backup_place(record, world->target.name, FIXTURE_CLUSTER);
+    uint64_t place = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER);
     world_record_free(record);
     return place;
 }
 
 static void expect_reach(const struct world *world, uint64_t place, int64_t revision)
 {
-    struct sr_plan_wish wish = {.cluster_id = place};
+    struct sr_restore_options wish = {.cluster_id = place};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->revision, revision);
     sr_plan_free(plan);
@@ -164,8 +164,8 @@ static void test_two_that_share_a_place_remove_nothing_of_each_other(void **stat
     shipped_path(one, theirs.names[0], path);
     sr_free(theirs.names);
     live(one, 4);
-    struct sr_plan *all = shipped_plan_ok(other, &(struct sr_plan_wish){0});
-    struct sr_plan_wish wish = {.signed_by = all->fingerprint};
+    struct sr_plan *all = shipped_plan_ok(other, &(struct sr_restore_options){0});
+    struct sr_restore_options wish = {.signed_by = all->fingerprint};
     struct sr_plan *plan = shipped_plan_ok(one, &wish);
     assert_true(plan->full_count > 0);
     sr_plan_free(plan);
@@ -185,12 +185,12 @@ static void check_a_target_that_is_renamed_keeps_all_it_has(unsigned level)
     world->target.name = near;
     world_run(world, MINUTE, SECOND);
     live(world, 5);
-    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_plan_wish){0});
+    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_restore_options){0});
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     int64_t oldest = plan->full[0]->said->until_revision;
     sr_plan_free(plan);
     for (int64_t revision = oldest; revision <= before; revision += 3) {
-        struct sr_plan_wish wish = {.revision = revision};
+        struct sr_restore_options wish = {.revision = revision};
         plan = shipped_plan_ok(world, &wish);
         assert_int_equal(plan->revision, revision);
         sr_plan_free(plan);
@@ -204,7 +204,7 @@ static void test_a_target_that_is_renamed_keeps_all_it_has(void **state)
     (void)state;
     check_a_target_that_is_renamed_keeps_all_it_has(SR_FEATURE_LEVEL);
     check_a_target_that_is_renamed_keeps_all_it_has(
-        SR_FEATURE_LEVEL_OFFSITE); /* while not all members are new */
+        SR_FEATURE_LEVEL_BACKUP); /* while not all members are new */
 }
 
 static void forget_target(struct world *world)
@@ -227,7 +227,7 @@ static void check_a_target_that_was_forgotten_keeps_all_it_has(unsigned level)
     forget_target(world);
     world_run(world, MINUTE, SECOND);
     live(world, 5);
-    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_plan_wish){0});
+    struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_restore_options){0});
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
     expect_still_there(world, &picture);
@@ -239,7 +239,7 @@ static void test_a_target_that_was_forgotten_keeps_all_it_has(void **state)
     (void)state;
     check_a_target_that_was_forgotten_keeps_all_it_has(SR_FEATURE_LEVEL);
     check_a_target_that_was_forgotten_keeps_all_it_has(
-        SR_FEATURE_LEVEL_OFFSITE); /* while not all members are new */
+        SR_FEATURE_LEVEL_BACKUP); /* while not all members are new */
 }
 
 /* Another key signs since a member was removed. What the one before has signed goes when its time
@@ -302,7 +302,7 @@ static void test_deleted_changes_are_noticed_while_more_follow(void **state)
     struct world *world = backup_world();
     (void)state;
     world_run(world, 4 * MINUTE, 10 * SECOND);
-    struct objects objects = world_objects(world, SR_ARCHIVE_CHANGES);
+    struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     for (size_t i = 0; i < objects.count; i++) {
         shipped_remove(world, objects.names[i]);
     }

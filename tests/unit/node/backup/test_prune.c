@@ -62,7 +62,7 @@ static void live(struct world *world, unsigned hours)
         sr_arena_reset(&commands_arena);
         fixture_flush(&world->fixture);
         world_run(world, MINUTE, 10 * SECOND);
-        stamp(world, SR_ARCHIVE_CHANGES);
+        stamp(world, SR_ARCHIVE_INCREMENTAL);
         world_run(world, 59 * MINUTE, MINUTE);
         stamp(world, SR_ARCHIVE_FULL);
     }
@@ -214,9 +214,9 @@ static void test_an_archive_never_goes_before_its_manifest(void **state)
 static size_t expect_changes(struct world *world)
 {
     Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     size_t chained = 0;
-    size_t there = world_check_manifests(world, SR_ARCHIVE_CHANGES, &chained);
+    size_t there = world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained);
     assert_int_equal(there, chained);
     assert_int_equal(chain->objects, there);
     world_record_free(record);
@@ -250,8 +250,8 @@ static void test_changes_go_when_they_are_old_and_not_needed(void **state)
 static void expect_what_is_promised(struct world *world, int64_t revision)
 {
     Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
-    struct objects objects = world_objects(world, SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     revision = chain->since_revision > revision ? chain->since_revision : revision;
     for (int64_t wanted = revision + 1; wanted <= chain->until_revision; wanted++) {
         struct sr_object_parts parts = {0};

@@ -16,7 +16,7 @@
 
 struct world {
     struct sr_config_target target;
-    struct sr_config_offsite config;
+    struct sr_config_backup config;
     struct sr_retained kept[KEPT_MAX];
     size_t count;
     uint64_t sequence;
@@ -28,7 +28,7 @@ static char name[] = "far";
 static void begin(struct world *world)
 {
     *world = (struct world){.target = {.name = name}, .now_ms = START};
-    world->config = (struct sr_config_offsite){
+    world->config = (struct sr_config_backup){
         .targets = &world->target,
         .targets_count = 1,
         .every_ms = INTERVAL,
@@ -104,7 +104,7 @@ static void test_retention_removes_them_by_the_announced_date(void **state)
 
 static void test_locked_incremental_backups_count_until_their_lock_expires(void **state)
 {
-    Strongroom__OffsiteChain chain = {.target = name, .kind = SR_ARCHIVE_CHANGES, .objects = 1};
+    Strongroom__OffsiteChain chain = {.target = name, .kind = SR_ARCHIVE_INCREMENTAL, .objects = 1};
     Strongroom__OffsiteChain *chains[] = {&chain};
     Strongroom__OffsiteRecord catalog = {.n_chain = 1, .chain = chains};
     Strongroom__LegacyErasure erasure = {.index = 9, .revision = 5, .time_ms = START};

@@ -49,7 +49,7 @@ static enum sr_api_error drills_change(void *arg, const Strongroom__OffsiteChang
     struct drills *drills = arg;
     if (drills->refusals > 0) {
         drills->refusals--;
-        return SR_API_OFFSITE_UNKNOWN;
+        return SR_API_BACKUP_NO_CATALOG;
     }
     enum sr_api_error error = world_apply(drills->world, change);
     fixture_flush(&drills->world->fixture);
@@ -220,7 +220,7 @@ static Strongroom__Proof *read_proof(struct drills *drills)
 
 static struct sr_manifest *last_changes(struct drills *drills)
 {
-    struct objects objects = world_objects(drills->world, SR_ARCHIVE_CHANGES);
+    struct objects objects = world_objects(drills->world, SR_ARCHIVE_INCREMENTAL);
     struct sr_manifest_expect expect = {.cluster_id = FIXTURE_CLUSTER, .target = "far"};
     struct sr_manifest *manifest = NULL;
     struct sr_err err = {0};
@@ -253,7 +253,7 @@ static void test_what_can_be_restored_is_good(void **state)
 
     Strongroom__Proof *proof = read_proof(drills);
     const Strongroom__OffsiteEntry *entry = newest(drills, &record);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_CHANGES);
+    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     struct sr_manifest *last = last_changes(drills);
     assert_true(proof->good);
     assert_string_equal(proof->prover, "n2");
@@ -339,7 +339,7 @@ static void test_a_flipped_byte_is_found(void **state)
 static void test_a_flipped_byte_of_changes_is_found(void **state)
 {
     struct drills *drills = begin(2);
-    struct objects objects = world_objects(drills->world, SR_ARCHIVE_CHANGES);
+    struct objects objects = world_objects(drills->world, SR_ARCHIVE_INCREMENTAL);
     char path[256] = "";
     (void)state;
     for (size_t i = 0; i < objects.count; i++) {

@@ -12,10 +12,10 @@
 #define DAY  (24 * HOUR)
 #define NOW  (UINT64_C(20819) * DAY) /* 2027-01-01 00:00 */
 
-static struct sr_config_offsite policy(unsigned last, unsigned daily, unsigned monthly,
+static struct sr_config_backup policy(unsigned last, unsigned daily, unsigned monthly,
                                        unsigned yearly)
 {
-    struct sr_config_offsite config = {0};
+    struct sr_config_backup config = {0};
     config.retention.last = last;
     config.retention.daily = daily;
     config.retention.monthly = monthly;
@@ -46,7 +46,7 @@ static size_t kept(const struct sr_retained *list, size_t count)
 
 static void test_the_newest_stay(void **state)
 {
-    struct sr_config_offsite config = policy(3, 0, 0, 0);
+    struct sr_config_backup config = policy(3, 0, 0, 0);
     struct sr_retained list[10];
     (void)state;
     fill(list, 10, HOUR);
@@ -59,7 +59,7 @@ static void test_the_newest_stay(void **state)
 
 static void test_one_of_each_day(void **state)
 {
-    struct sr_config_offsite config = policy(1, 4, 0, 0);
+    struct sr_config_backup config = policy(1, 4, 0, 0);
     struct sr_retained list[50];
     (void)state;
     fill(list, 50, DAY / 5);
@@ -73,7 +73,7 @@ static void test_one_of_each_day(void **state)
 
 static void test_months_and_years(void **state)
 {
-    struct sr_config_offsite config = policy(1, 0, 3, 2);
+    struct sr_config_backup config = policy(1, 0, 3, 2);
     struct sr_retained list[800];
     (void)state;
     fill(list, 800, DAY);
@@ -88,7 +88,7 @@ static void test_months_and_years(void **state)
 
 static void test_the_last_proven_stays(void **state)
 {
-    struct sr_config_offsite config = policy(2, 0, 0, 0);
+    struct sr_config_backup config = policy(2, 0, 0, 0);
     struct sr_retained list[10];
     (void)state;
     fill(list, 10, HOUR);
@@ -101,7 +101,7 @@ static void test_the_last_proven_stays(void **state)
 
 static void test_what_is_locked_stays(void **state)
 {
-    struct sr_config_offsite config = policy(1, 0, 0, 0);
+    struct sr_config_backup config = policy(1, 0, 0, 0);
     struct sr_retained list[10];
     (void)state;
     fill(list, 10, HOUR);
@@ -115,9 +115,9 @@ static void test_what_is_locked_stays(void **state)
 /* A year under lock, five a day: more than the catalogue takes. */
 static void test_locked_ones_do_not_fill_the_catalogue(void **state)
 {
-    struct sr_config_offsite config = policy(10, 14, 12, 10);
+    struct sr_config_backup config = policy(10, 14, 12, 10);
     struct sr_retained *list = sr_zalloc(SR_BACKUP_ENTRIES_MAX * sizeof(*list));
-    size_t room = sr_config_offsite_room(4);
+    size_t room = sr_config_backup_capacity(4);
     (void)state;
     config.targets_count = 4;
     fill(list, SR_BACKUP_ENTRIES_MAX, DAY / 5);
@@ -138,7 +138,7 @@ static void test_locked_ones_do_not_fill_the_catalogue(void **state)
 /* Each time one is made, what may go goes: what is left is bounded, and reaches back. */
 static void test_two_years_of_five_a_day(void **state)
 {
-    struct sr_config_offsite config = policy(10, 14, 12, 10);
+    struct sr_config_backup config = policy(10, 14, 12, 10);
     struct sr_retained list[64];
     size_t count = 0;
     size_t most = 0;
@@ -164,15 +164,15 @@ static void test_two_years_of_five_a_day(void **state)
 
 static void test_changes_go_up_to_the_last_proven(void **state)
 {
-    struct sr_config_offsite config = policy(1, 0, 0, 0);
+    struct sr_config_backup config = policy(1, 0, 0, 0);
     struct sr_retained list[5];
     (void)state;
     fill(list, 5, HOUR);
-    assert_int_equal(sr_retention_changes(&config, list, 0, NOW), 0);
-    assert_int_equal(sr_retention_changes(&config, list, 5, NOW), 10);
+    assert_int_equal(sr_retention_incremental_bound(&config, list, 0, NOW), 0);
+    assert_int_equal(sr_retention_incremental_bound(&config, list, 5, NOW), 10);
     list[1].proven = true;
     list[3].proven = true;
-    assert_int_equal(sr_retention_changes(&config, list, 5, NOW), 40);
+    assert_int_equal(sr_retention_incremental_bound(&config, list, 5, NOW), 40);
 }
 
 /* As each time that one is made: what is not kept is gone. Returns how many are left. */
@@ -190,7 +190,7 @@ static size_t drop(struct sr_retained *list, size_t count)
 /* Two months, of which the second half of each could not be restored: the others stay. */
 static void test_what_could_not_be_restored_takes_the_place_of_none(void **state)
 {
-    struct sr_config_offsite config = policy(3, 5, 2, 0);
+    struct sr_config_backup config = policy(3, 5, 2, 0);
     struct sr_retained list[60];
     (void)state;
     fill(list, 60, DAY);
@@ -210,7 +210,7 @@ static void test_what_could_not_be_restored_takes_the_place_of_none(void **state
 /* One of two members is a day ahead, and ships every second one. */
 static void test_clocks_that_differ_cost_no_days(void **state)
 {
-    struct sr_config_offsite config = policy(1, 14, 0, 0);
+    struct sr_config_backup config = policy(1, 14, 0, 0);
     struct sr_retained list[200];
     size_t count = 0;
     (void)state;
@@ -229,7 +229,7 @@ static void test_clocks_that_differ_cost_no_days(void **state)
 /* One dated 1970, and one of the year 3000, change nothing for the others. */
 static void test_a_date_that_cannot_be_is_passed_over(void **state)
 {
-    struct sr_config_offsite config = policy(1, 20, 0, 0);
+    struct sr_config_backup config = policy(1, 20, 0, 0);
     struct sr_retained list[20];
     (void)state;
     fill(list, 20, DAY);
@@ -245,7 +245,7 @@ static void test_a_date_that_cannot_be_is_passed_over(void **state)
 
 static void test_backups_dated_after_today_displace_none(void **state)
 {
-    struct sr_config_offsite config = policy(1, 4, 3, 2);
+    struct sr_config_backup config = policy(1, 4, 3, 2);
     struct sr_retained right[800];
     struct sr_retained list[802];
     (void)state;
@@ -267,7 +267,7 @@ static void test_changes_have_something_to_be_put_on(void **state)
     static const unsigned policies[][3] = {{10, 14, 12}, {1, 0, 0}, {3, 7, 0}, {1, 0, 2}};
     (void)state;
     for (size_t p = 0; p < sizeof(policies) / sizeof(policies[0]); p++) {
-        struct sr_config_offsite config = policy(policies[p][0], policies[p][1], policies[p][2], 0);
+        struct sr_config_backup config = policy(policies[p][0], policies[p][1], policies[p][2], 0);
         struct sr_retained list[128];
         size_t count = 0;
         int64_t gone = 0; /* changes up to there */
@@ -281,7 +281,7 @@ static void test_changes_have_something_to_be_put_on(void **state)
                                                  .proven = i % 3 == 0,
                                                  .failed = i % 7 == 1};
             (void)sr_retention_decide(&config, list, count, now_ms);
-            int64_t until = sr_retention_changes(&config, list, count, now_ms);
+            int64_t until = sr_retention_incremental_bound(&config, list, count, now_ms);
             gone = until > gone ? until : gone;
             count = drop(list, count);
             size_t base = 0;

@@ -18,7 +18,7 @@ static void test_notes_what_is_new(void **state)
     sr_marks_note(marks, 15, 3000);
     sr_marks_note(marks, 16, 2500); /* the clock was set back */
     sr_marks_note(marks, 20, 4000);
-    struct sr_archive_mark *list = sr_marks_after(marks, 10, &count);
+    struct sr_time_marker *list = sr_marks_after(marks, 10, &count);
     assert_int_equal(count, 2);
     assert_int_equal(list[0].revision, 15);
     assert_int_equal(list[0].time_ms, 3000);
@@ -42,7 +42,7 @@ static void test_forgets_the_oldest(void **state)
     for (int i = 1; i <= 3 * SR_MARKS_MAX + 7; i++) {
         sr_marks_note(marks, 2 * i, 1000 + (uint64_t)i);
     }
-    struct sr_archive_mark *list = sr_marks_after(marks, 0, &count);
+    struct sr_time_marker *list = sr_marks_after(marks, 0, &count);
     assert_int_equal(count, SR_MARKS_MAX);
     for (size_t i = 1; i < count; i++) {
         assert_int_equal(list[i].revision, list[i - 1].revision + 2);
@@ -64,7 +64,7 @@ static void test_a_clock_that_was_wrong_is_forgotten(void **state)
     sr_marks_note(marks, 12, 110000); /* set right, and nothing new yet */
     sr_marks_note(marks, 13, 110500);
     sr_marks_note(marks, 14, 111000);
-    struct sr_archive_mark *list = sr_marks_after(marks, 0, &count);
+    struct sr_time_marker *list = sr_marks_after(marks, 0, &count);
     assert_int_equal(count, 4);
     assert_int_equal(list[1].revision, 12);
     assert_int_equal(list[1].time_ms, 110000);

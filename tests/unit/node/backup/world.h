@@ -51,7 +51,7 @@ struct world {
     char dir[64];
     char url[96];
     struct sr_config_target target;
-    struct sr_config_offsite config;
+    struct sr_config_backup config;
     struct sr_recovery_private *recovery;
     struct member members[3];
     unsigned level;  /* that it acts at */
@@ -188,7 +188,7 @@ static inline void world_start(struct world *world, unsigned number)
     fixture_ok(sr_backup_job_open(&member->full, context, &world->target, SR_ARCHIVE_FULL, &err),
                &err);
     fixture_ok(
-        sr_backup_job_open(&member->changes, context, &world->target, SR_ARCHIVE_CHANGES, &err),
+        sr_backup_job_open(&member->changes, context, &world->target, SR_ARCHIVE_INCREMENTAL, &err),
         &err);
     member->changes.full = &member->full;
 }
@@ -233,7 +233,7 @@ static inline struct world *world_open(uint64_t every_ms)
     (void)snprintf(world->url, sizeof(world->url), "file://%s", world->dir);
     static char name[] = "far";
     world->target = (struct sr_config_target){.name = name, .url = world->url};
-    world->config = (struct sr_config_offsite){.targets = &world->target,
+    world->config = (struct sr_config_backup){.targets = &world->target,
                                                .targets_count = 1,
                                                .every_ms = every_ms,
                                                .changes_every_ms = 10 * SECOND,
@@ -246,7 +246,7 @@ static inline struct world *world_open(uint64_t every_ms)
     fixture_ok(sr_recovery_draw(&world->recovery, &err), &err);
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     Strongroom__OffsiteInit init = STRONGROOM__OFFSITE_INIT__INIT;
-    uint8_t secret[SR_ARCHIVE_SECRET_BYTES];
+    uint8_t secret[SR_BACKUP_SECRET_BYTES];
     memset(secret, world_secret, sizeof(secret));
     init.secret = (ProtobufCBinaryData){sizeof(secret), secret};
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_INIT;
@@ -261,9 +261,9 @@ static inline struct world *world_open(uint64_t every_ms)
 }
 
 /* What signs after @removals. What seals stays in these tests, so that one secret opens all. */
-static inline void world_secret_of(uint64_t removals, uint8_t secret[SR_ARCHIVE_SECRET_BYTES])
+static inline void world_secret_of(uint64_t removals, uint8_t secret[SR_BACKUP_SECRET_BYTES])
 {
-    memset(secret, world_secret, SR_ARCHIVE_SECRET_BYTES);
+    memset(secret, world_secret, SR_BACKUP_SECRET_BYTES);
     if (removals > 0) {
         memcpy(secret, &removals, sizeof(removals));
     }
@@ -274,7 +274,7 @@ static inline void world_reseal(struct world *world)
 {
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     Strongroom__OffsiteReseal reseal = STRONGROOM__OFFSITE_RESEAL__INIT;
-    uint8_t secret[SR_ARCHIVE_SECRET_BYTES];
+    uint8_t secret[SR_BACKUP_SECRET_BYTES];
     world_secret_of(++world->removals, secret);
     reseal.secret = (ProtobufCBinaryData){sizeof(secret), secret};
     reseal.removed = 1000 + world->removals;
@@ -325,7 +325,7 @@ static inline Strongroom__OffsiteRecord *world_record(struct world *world)
 {
     Strongroom__OffsiteRecord *record = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_backups(world->fixture.store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(world->fixture.store, &record, &err), &err);
     return record;
 }
 

@@ -157,7 +157,7 @@ static void new_controller(unsigned feature_level)
         .store = world.fixture->store,
         .feature_level = feature_level,
         .incarnation = 99,
-        .offsite = world.offsite,
+        .backup = world.offsite,
         .keep_history_revisions = world.keep_history_revisions,
         .check_interval_ms = 60000,
         .preferred_zones = preferred,
@@ -168,7 +168,7 @@ static void new_controller(unsigned feature_level)
                 .incarnation_of = incarnation_of,
                 .progress = progress,
                 .change = change_it,
-                .offsite = offsite_it,
+                .backup = offsite_it,
                 .compact = compact_it,
                 .sample = sample_it,
                 .tell_level = tell_level,
@@ -333,7 +333,7 @@ static void the_leader_founds_the_offsite_record(void **state)
     world.leads = true;
     rounds(1);
     assert_int_equal(world.offsite_changes, 1);
-    assert_true(sr_store_backups_epoch(store) == 1);
+    assert_true(sr_store_catalog_epoch(store) == 1);
     rounds(20);
     assert_int_equal(world.offsite_changes, 1);
     assert_int_equal(world.told_level, 3);
@@ -357,15 +357,15 @@ static void the_leader_compacts_history(void **state)
 static void a_removal_gives_archives_other_keys(void **state)
 {
     struct sr_store *store = ((struct fixture *)*state)->store;
-    struct sr_archive_secret *before = NULL;
-    struct sr_archive_secret *after = NULL;
+    struct sr_backup_secret *before = NULL;
+    struct sr_backup_secret *after = NULL;
     world.levels[0] = world.levels[1] = 4;
     world.offsite = true;
     new_controller(4);
     world.leads = true;
     rounds(20);
     assert_int_equal(world.offsite_changes, 1);
-    assert_int_equal(sr_store_archive_secret(store, &before, NULL), SR_OK);
+    assert_int_equal(sr_store_backup_secret(store, &before, NULL), SR_OK);
     world.offsite = false; /* also under a leader that makes no backups itself */
     new_controller(4);
     applied(*state, remove_member(6));
@@ -377,11 +377,11 @@ static void a_removal_gives_archives_other_keys(void **state)
     world.progress_count = 1;
     rounds(20);
     assert_int_equal(world.offsite_changes, 2);
-    assert_int_equal(sr_store_archive_secret(store, &after, NULL), SR_OK);
+    assert_int_equal(sr_store_backup_secret(store, &after, NULL), SR_OK);
     assert_memory_not_equal(before->kek, after->kek, sizeof(after->kek));
     assert_memory_not_equal(before->public_key, after->public_key, sizeof(after->public_key));
-    sr_archive_secret_free(before);
-    sr_archive_secret_free(after);
+    sr_backup_secret_free(before);
+    sr_backup_secret_free(after);
 }
 
 static void no_offsite_record_while_one_member_is_older(void **state)
@@ -400,7 +400,7 @@ static void no_offsite_record_while_one_member_is_older(void **state)
     rounds(2);
     assert_int_equal(world.told_level, 3);
     assert_int_equal(world.offsite_changes, 1);
-    assert_true(sr_store_backups_epoch(store) == 1);
+    assert_true(sr_store_catalog_epoch(store) == 1);
 }
 
 static void a_failed_bootstrap_is_tried_again_later(void **state)
@@ -415,11 +415,11 @@ static void a_failed_bootstrap_is_tried_again_later(void **state)
     world.refuse = SR_API_NO_LEADER;
     rounds(5);
     assert_int_equal(world.offsite_changes, 1);
-    assert_true(sr_store_backups_epoch(store) == 0);
+    assert_true(sr_store_catalog_epoch(store) == 0);
     world.refuse = SR_API_NONE;
     rounds(5);
     assert_int_equal(world.offsite_changes, 2);
-    assert_true(sr_store_backups_epoch(store) == 1);
+    assert_true(sr_store_catalog_epoch(store) == 1);
 }
 
 static void a_failed_change_is_tried_again_later(void **state)

@@ -536,7 +536,7 @@ static void test_offsite(void **state)
                                       "  drill: off\n"
                                       "  retention: {daily: 3}\n");
     struct sr_config *config = load_text(text);
-    const struct sr_config_offsite *offsite = config->offsite;
+    const struct sr_config_backup *offsite = config->offsite;
     assert_int_equal(offsite->targets_count, 1);
     assert_string_equal(offsite->targets[0].name, "far");
     assert_string_equal(offsite->targets[0].region, "eu-west-3");

@@ -136,7 +136,7 @@ static inline void shipped_name(struct world *world, enum sr_archive_kind kind,
 
 /* ---- Plans ---- */
 
-static inline int shipped_plan(const struct world *world, const struct sr_plan_wish *wish,
+static inline int shipped_plan(const struct world *world, const struct sr_restore_options *wish,
                                struct sr_plan **ret, struct sr_err *err)
 {
     struct sr_target *target = shipped_target(world);
@@ -146,7 +146,7 @@ static inline int shipped_plan(const struct world *world, const struct sr_plan_w
 }
 
 static inline struct sr_plan *shipped_plan_ok(const struct world *world,
-                                              const struct sr_plan_wish *wish)
+                                              const struct sr_restore_options *wish)
 {
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
@@ -155,7 +155,7 @@ static inline struct sr_plan *shipped_plan_ok(const struct world *world,
 }
 
 /* It is refused with @status and a text that has @sentence in it. */
-static inline void shipped_refused(const struct world *world, const struct sr_plan_wish *wish,
+static inline void shipped_refused(const struct world *world, const struct sr_restore_options *wish,
                                    int status, const char *sentence)
 {
     struct sr_plan *plan = NULL;

@@ -18,7 +18,7 @@ struct staging {
 };
 
 static inline void staging_open(struct staging *staging, const struct world *world,
-                                const struct sr_plan_wish *wish)
+                                const struct sr_restore_options *wish)
 {
     struct sr_err err = {0};
     *staging = (struct staging){.plan = shipped_plan_ok(world, wish)};

@@ -59,9 +59,9 @@ static void a_full_archive_is_the_snapshot(void **state)
     struct sr_err err = {0};
     archive_fill(fixture, 1, 300);
     struct sr_buf archive = archive_full(fixture, &written);
-    struct archive_bytes from = {.bytes = archive_of(&archive), .most = 7};
+    struct archive_bytes from = {.bytes = archive_of(&archive), .read_bytes_max = 7};
     struct sr_archive_source source = {.get = archive_get, .arg = &from};
-    fixture_ok(sr_snapshot_reader_open_bare(fixture->store, FIXTURE_CLUSTER, &snapshot, &err),
+    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &snapshot, &err),
                &err);
     fixture_ok(sr_archive_reader_open(&source, &archive_keys, &reader, &err), &err);
     while (!wanted.last) {
@@ -98,7 +98,7 @@ static void a_full_archive_is_the_snapshot(void **state)
 
 static bool has_secret(struct sr_bytes data)
 {
-    static const uint8_t secret[SR_ARCHIVE_SECRET_BYTES] = {[0 ... SR_ARCHIVE_SECRET_BYTES - 1] =
+    static const uint8_t secret[SR_BACKUP_SECRET_BYTES] = {[0 ... SR_BACKUP_SECRET_BYTES - 1] =
                                                                 0x5a};
     return memmem(data.data, data.size, secret, sizeof(secret)) != NULL;
 }
@@ -112,7 +112,7 @@ static void the_archive_secret_stays_at_home(void **state)
     struct sr_snapshot_reader *snapshot = NULL;
     struct sr_snapshot_chunk chunk = {0};
     struct sr_err err = {0};
-    (void)applied(fixture, init_offsite(0x5a));
+    (void)applied(fixture, init_backup(0x5a));
     (void)apply(fixture, put_text("k", "v"));
     fixture_flush(fixture);
     fixture_ok(sr_snapshot_reader_open(fixture->store, &snapshot, &err), &err);
@@ -120,7 +120,7 @@ static void the_archive_secret_stays_at_home(void **state)
     assert_true(has_secret(chunk.data)); /* between members */
     sr_snapshot_reader_close(snapshot);
     struct sr_buf archives[] = {archive_full(fixture, &info),
-                                archive_changes(fixture, 1, 0, NULL, 0, 5, &info)};
+                                archive_incremental(fixture, 1, 0, NULL, 0, 5, &info)};
     for (size_t i = 0; i < 2; i++) {
         struct archive_bytes from = {.bytes = archive_of(&archives[i])};
         struct sr_archive_source source = {.get = archive_get, .arg = &from};
@@ -141,9 +141,9 @@ static void a_header_is_seen_without_keys(void **state)
     struct sr_archive_header header = {0};
     struct sr_err err = {0};
     archive_fill(fixture, 2, 20);
-    struct sr_buf archive = archive_changes(fixture, 3, 0, NULL, 0, 5, &info);
+    struct sr_buf archive = archive_incremental(fixture, 3, 0, NULL, 0, 5, &info);
     fixture_ok(sr_archive_peek(archive.data, archive.size, &header, &err), &err);
-    assert_int_equal(header.kind, SR_ARCHIVE_CHANGES);
+    assert_int_equal(header.kind, SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(header.since, 3);
     assert_int_equal(header.revision, sr_store_revision(fixture->store));
     assert_memory_equal(header.id, info.header.id, sizeof(header.id));
@@ -272,7 +272,7 @@ static void every_flip_and_every_cut_is_refused(void **state)
     struct sr_err err = {0};
     archive_fill(fixture, 5, 45);
     struct sr_buf full = archive_full(fixture, &info);
-    struct sr_buf changes = archive_changes(fixture, 4, 0, NULL, 0, 5, &info);
+    struct sr_buf changes = archive_incremental(fixture, 4, 0, NULL, 0, 5, &info);
     sweep(&full, 1);
     sweep(&changes, 2);
     fixture_ok(archive_verify(archive_of(&full), &info, &err), &err);
@@ -579,14 +579,14 @@ static void a_stream_of_changes_has_its_order(void **state)
         {0, 1, 2, 3, 4, 5, 5, 6, -1}, {1, 2, 3, 4, 5, 6, -1},       {0, 1, 2, 6, -1}};
     struct fixture *fixture = *state;
     struct sr_archive_info info;
-    struct sr_archive_mark mark = {.revision = 15, .time_ms = 1000};
+    struct sr_time_marker mark = {.revision = 15, .time_ms = 1000};
     struct sr_err err = {0};
     struct list list = {0};
     for (int i = 0; i < 30; i++) {
         (void)apply(fixture, with_id(put_text("k", "v"), (uint64_t)i + 1));
     }
     fixture_flush(fixture);
-    struct sr_buf archive = archive_changes(fixture, 5, 0, &mark, 1, 2000, &info);
+    struct sr_buf archive = archive_incremental(fixture, 5, 0, &mark, 1, 2000, &info);
     list_read(&list, &archive);
     assert_int_equal(list.count, 7);
     sr_buf_close(&archive);

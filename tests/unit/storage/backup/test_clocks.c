@@ -36,7 +36,7 @@ static struct world *open_world(void)
 /* The revision that a restore up to @time_ms reaches. */
 static int64_t reached(struct world *world, uint64_t time_ms, bool told)
 {
-    struct sr_plan_wish wish = {.time_ms = time_ms};
+    struct sr_restore_options wish = {.time_ms = time_ms};
     struct staging staging;
     staging_open(&staging, world, &wish);
     int64_t revision = staging_run(&staging).staged.revision;
@@ -121,7 +121,7 @@ static void test_the_only_snapshot_has_the_deletion(void **state)
         shipped_remove(world, objects.names[i]);
     }
     sr_free(objects.names);
-    struct sr_plan_wish wish = {.time_ms = good_ms};
+    struct sr_restore_options wish = {.time_ms = good_ms};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->step_count, 1);
     assert_true(shipped_has_note(plan, "may have what was written later"));
@@ -167,7 +167,7 @@ static bool expect_what_is_promised(struct world *world)
     assert_true(sr_backup_window(record, world->target.name, &window));
     for (uint64_t ms = window.from_ms; ms > 0 && ms <= window.until_ms;
          ms += ms < window.from_ms + MINUTE ? SECOND : MINUTE) {
-        sr_plan_free(shipped_plan_ok(world, &(struct sr_plan_wish){.time_ms = ms}));
+        sr_plan_free(shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = ms}));
     }
     world_record_free(record);
     return window.from_ms > 0;
@@ -200,7 +200,7 @@ static void test_what_is_missing_before_does_not_matter(void **state)
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     for (int type = SR_OBJECT_ARCHIVE; type <= SR_OBJECT_MANIFEST; type++) {
-        shipped_name(world, SR_ARCHIVE_CHANGES, (enum sr_object_type)type, 5, name);
+        shipped_name(world, SR_ARCHIVE_INCREMENTAL, (enum sr_object_type)type, 5, name);
         shipped_remove(world, name);
     }
     atomic_store(&world->members[2].full.wanted, true);
@@ -222,7 +222,7 @@ static void hold_changes(struct world *world, bool wait)
 
 static void lose_changes(struct world *world)
 {
-    struct objects objects = world_objects(world, SR_ARCHIVE_CHANGES);
+    struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     for (size_t i = 0; i < objects.count; i++) {
         shipped_remove(world, objects.names[i]);
     }
@@ -363,11 +363,11 @@ static void test_the_time_of_a_snapshot_is_always_reached(void **state)
     let_ship(world, 3, 0);
     ship_changes(world, 2);
     ship_changes(world, 2);
-    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_plan_wish){0});
-    struct objects changes = world_objects(world, SR_ARCHIVE_CHANGES);
+    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_restore_options){0});
+    struct objects changes = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     shipped_remove(world, changes.names[changes.count - 3]);
     struct sr_plan *plan =
-        shipped_plan_ok(world, &(struct sr_plan_wish){.time_ms = sr_plan_time(all->full[1])});
+        shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
     assert_int_equal(plan->revision, all->full[1]->said->until_revision);
     sr_plan_free(plan);
     sr_plan_free(all);
@@ -388,9 +388,9 @@ static void test_its_time_is_reached_by_a_later_snapshot_too(void **state)
         atomic_store(&world->members[number - 1].full.wanted, true);
         world_run(world, SECOND, SECOND);
     }
-    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_plan_wish){0});
+    struct sr_plan *all = shipped_plan_ok(world, &(struct sr_restore_options){0});
     struct sr_plan *plan =
-        shipped_plan_ok(world, &(struct sr_plan_wish){.time_ms = sr_plan_time(all->full[1])});
+        shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
     assert_int_equal(plan->revision, all->full[2]->said->until_revision);
     sr_plan_free(plan);
     sr_plan_free(all);

@@ -24,7 +24,7 @@ struct large {
 static int large_open(void **state)
 {
     struct large *large = sr_zalloc(sizeof(*large));
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct sr_err err = {0};
     uint64_t seed = 5;
     *large = (struct large){.world = world_open(365 * DAY)};

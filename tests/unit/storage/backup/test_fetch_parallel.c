@@ -78,7 +78,7 @@ struct far {
     struct sr_plan *all; /* of one target */
 };
 
-static const struct sr_plan_wish anything = {0};
+static const struct sr_restore_options anything = {0};
 
 static struct sr_targets some(struct far *far, size_t count)
 {
@@ -127,7 +127,7 @@ static void check_manifests(const struct sr_manifest *const *a, const struct sr_
 static void check_same_plan(const struct sr_plan *a, const struct sr_plan *b)
 {
     assert_int_equal(a->full_count, b->full_count);
-    assert_int_equal(a->changes_count, b->changes_count);
+    assert_int_equal(a->incremental_count, b->incremental_count);
     assert_int_equal(a->step_count, b->step_count);
     assert_int_equal(a->note_count, b->note_count);
     assert_int_equal(a->bytes, b->bytes);
@@ -136,8 +136,8 @@ static void check_same_plan(const struct sr_plan *a, const struct sr_plan *b)
     assert_int_equal(a->reach_ms, b->reach_ms);
     check_manifests((const struct sr_manifest *const *)a->full,
                     (const struct sr_manifest *const *)b->full, a->full_count);
-    check_manifests((const struct sr_manifest *const *)a->changes,
-                    (const struct sr_manifest *const *)b->changes, a->changes_count);
+    check_manifests((const struct sr_manifest *const *)a->incrementals,
+                    (const struct sr_manifest *const *)b->incrementals, a->incremental_count);
     check_manifests(a->steps, b->steps, a->step_count);
     for (size_t i = 0; i < a->note_count; i++) {
         assert_string_equal(a->notes[i], b->notes[i]);
@@ -145,7 +145,7 @@ static void check_same_plan(const struct sr_plan *a, const struct sr_plan *b)
 }
 
 /* Of @wish, one target and several find the same, and say the same. Returns its status. */
-static int check_same(struct far *far, const struct sr_plan_wish *wish, const char *sentence)
+static int check_same(struct far *far, const struct sr_restore_options *wish, const char *sentence)
 {
     static const size_t counts[] = {2, 3, TARGETS_MAX};
     struct sr_plan *one = NULL;
@@ -172,14 +172,14 @@ static void test_the_same_plan(void **state)
     const struct sr_plan *all = far->all;
     assert_int_equal(check_same(far, &anything, ""), SR_OK);
     for (size_t i = 0; i < all->step_count; i += 9) {
-        struct sr_plan_wish revision = {.revision = all->steps[i]->said->until_revision};
+        struct sr_restore_options revision = {.revision = all->steps[i]->said->until_revision};
         assert_int_equal(check_same(far, &revision, ""), SR_OK);
-        struct sr_plan_wish time = {.time_ms = sr_plan_time(all->steps[i])};
+        struct sr_restore_options time = {.time_ms = sr_plan_time(all->steps[i])};
         assert_int_equal(check_same(far, &time, ""), SR_OK);
     }
-    struct sr_plan_wish first = {.sequence = 1};
+    struct sr_restore_options first = {.sequence = 1};
     assert_int_equal(check_same(far, &first, ""), SR_OK);
-    struct sr_plan_wish beyond = {.revision = all->revision + 1};
+    struct sr_restore_options beyond = {.revision = all->revision + 1};
     assert_int_equal(check_same(far, &beyond, "is not there: what is there"), SR_NOT_FOUND);
 }
 
@@ -188,14 +188,14 @@ static void test_it_ends_where_the_bound_is(void **state)
 {
     struct far *far = *state;
     const struct sr_manifest *third = far->all->steps[3];
-    struct sr_plan_wish revision = {.revision = third->said->until_revision};
-    struct sr_plan_wish time = {.time_ms = sr_plan_time(third) - 1};
+    struct sr_restore_options revision = {.revision = third->said->until_revision};
+    struct sr_restore_options time = {.time_ms = sr_plan_time(third) - 1};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     atomic_store(&net.gets, 0);
     fixture_ok(sr_plan_make_with(some(far, TARGETS_MAX), &revision, &plan, &err), &err);
     /* Two snapshots, three changes, and the newest changes, which tell how far all of it goes. */
-    assert_int_equal(plan->changes_count, 3);
+    assert_int_equal(plan->incremental_count, 3);
     assert_int_equal(atomic_load(&net.gets), 2 + 3 + 1);
     sr_plan_free(plan);
     atomic_store(&net.gets, 0);
@@ -217,13 +217,13 @@ static void flip(struct far *far, const char *name)
 /* Of the manifest of changes, from the oldest of all. */
 static void name_at(struct far *far, int at, char out[SR_OBJECT_NAME_BYTES_MAX])
 {
-    shipped_name(far->world, SR_ARCHIVE_CHANGES, SR_OBJECT_MANIFEST, at, out);
+    shipped_name(far->world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, at, out);
 }
 
 static void test_the_same_is_said_of_what_is_wrong(void **state)
 {
     struct far *far = *state;
-    struct sr_plan_wish salvage = {.salvage = true};
+    struct sr_restore_options salvage = {.salvage = true};
     char early[SR_OBJECT_NAME_BYTES_MAX];
     char late[SR_OBJECT_NAME_BYTES_MAX];
     name_at(far, 20, early);
@@ -252,9 +252,9 @@ static void test_what_is_damaged_is_left_out(void **state)
     struct far *far = *state;
     struct sr_plan_without without[] = {
         {SR_ARCHIVE_FULL, far->all->full[1]->said->sequence},
-        {SR_ARCHIVE_CHANGES, far->all->steps[30]->said->sequence},
+        {SR_ARCHIVE_INCREMENTAL, far->all->steps[30]->said->sequence},
     };
-    struct sr_plan_wish salvage = {.salvage = true, .without = without, .without_count = 2};
+    struct sr_restore_options salvage = {.salvage = true, .without = without, .without_count = 2};
     assert_int_equal(check_same(far, &salvage, ""), SR_OK);
 }
 
@@ -263,7 +263,7 @@ static void test_what_is_damaged_is_left_out(void **state)
 static void test_a_network_that_fails(void **state)
 {
     struct far *far = *state;
-    struct sr_plan_wish salvage = {.salvage = true};
+    struct sr_restore_options salvage = {.salvage = true};
     char damaged[SR_OBJECT_NAME_BYTES_MAX];
     name_at(far, 20, damaged);
     name_at(far, 23, net.name);
@@ -285,7 +285,7 @@ static void test_a_network_that_fails(void **state)
 static void test_large_ones(void **state)
 {
     struct far *far = *state;
-    struct sr_plan_wish salvage = {.salvage = true};
+    struct sr_restore_options salvage = {.salvage = true};
     static uint8_t large[4 * 1024 * 1024 + 1];
     struct sr_buf kept[LARGE] = {{0}};
     char name[SR_OBJECT_NAME_BYTES_MAX];

@@ -38,8 +38,8 @@ static void good(int rc, const struct sr_err *err)
 /* ---- Making ---- */
 
 static struct world {
-    struct sr_archive_secret *secret;
-    struct sr_archive_secret *stranger;
+    struct sr_backup_secret *secret;
+    struct sr_backup_secret *stranger;
     struct sr_recovery_private *recovery;
     struct sr_archive_keyring ring;
     uint8_t groups[3 * SR_ARCHIVE_DIGEST_BYTES];
@@ -52,8 +52,8 @@ static int setup(void **state)
     (void)state;
     struct sr_err err = {0};
     memset(&world, 0, sizeof(world));
-    good(sr_archive_secret_draw(&world.secret, &err), &err);
-    good(sr_archive_secret_draw(&world.stranger, &err), &err);
+    good(sr_backup_secret_generate(&world.secret, &err), &err);
+    good(sr_backup_secret_generate(&world.stranger, &err), &err);
     good(sr_recovery_draw(&world.recovery, &err), &err);
     world.ring = (struct sr_archive_keyring){
         .secret = world.secret, .recovery = &world.recovery->public_half, .recovery_count = 1};
@@ -79,8 +79,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
-    sr_archive_secret_free(world.secret);
-    sr_archive_secret_free(world.stranger);
+    sr_backup_secret_free(world.secret);
+    sr_backup_secret_free(world.stranger);
     sr_recovery_private_free(world.recovery);
     return 0;
 }
@@ -108,7 +108,7 @@ static void fill(struct sr_manifest_draft *draft, uint64_t sequence, const struc
     draft->manifest.ended_ms = 2000;
 }
 
-static struct file signed_by(const struct sr_archive_secret *secret,
+static struct file signed_by(const struct sr_backup_secret *secret,
                              struct sr_manifest_draft *draft)
 {
     struct file file = {.sequence = draft->manifest.sequence};
@@ -132,7 +132,7 @@ static struct file full_of(uint64_t sequence, const struct file *previous)
 static struct file changes_of(uint64_t sequence, const struct file *previous, uint64_t oldest)
 {
     struct sr_manifest_draft draft;
-    world.info.header.kind = SR_ARCHIVE_CHANGES;
+    world.info.header.kind = SR_ARCHIVE_INCREMENTAL;
     world.info.header.since = (int64_t)sequence * 10 - 10;
     world.info.header.revision = (int64_t)sequence * 10;
     fill(&draft, sequence, previous);
@@ -524,7 +524,7 @@ static void an_archive_must_be_its_own(void **state)
     info.header.cluster_id++;
     assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REFUSED);
     info = world.info;
-    info.header.kind = SR_ARCHIVE_CHANGES;
+    info.header.kind = SR_ARCHIVE_INCREMENTAL;
     assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REFUSED);
     info = world.info;
     info.header.index++;
@@ -561,10 +561,10 @@ static void names_are_exact(void **state)
     (void)state;
     struct sr_object_parts parts;
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_name(CLUSTER, SR_ARCHIVE_CHANGES, 12, 345, SR_OBJECT_ARCHIVE, name);
+    sr_object_name(CLUSTER, SR_ARCHIVE_INCREMENTAL, 12, 345, SR_OBJECT_ARCHIVE, name);
     assert_string_equal(name, "1234abcd00000001/changes/0000000012-345.sra");
     assert_true(sr_object_parse(name, &parts));
-    assert_true(parts.cluster_id == CLUSTER && parts.kind == SR_ARCHIVE_CHANGES &&
+    assert_true(parts.cluster_id == CLUSTER && parts.kind == SR_ARCHIVE_INCREMENTAL &&
                 parts.type == SR_OBJECT_ARCHIVE && parts.sequence == 12 && parts.revision == 345);
     sr_object_name(UINT64_MAX, SR_ARCHIVE_FULL, 9999999999, INT64_MAX, SR_OBJECT_MANIFEST, name);
     assert_true(sr_object_parse(name, &parts));
@@ -816,7 +816,7 @@ enum { KEYS = 4 };
 
 /* What a cluster knows that has removed three members, and of whose changes the last are @last. */
 struct heir {
-    struct sr_archive_secret *secrets[KEYS];
+    struct sr_backup_secret *secrets[KEYS];
     uint8_t signatures[KEYS][SR_SIGNATURE_BYTES];
     Strongroom__OffsiteFormer former[KEYS];
     Strongroom__OffsiteFormer *list[KEYS];
@@ -828,11 +828,11 @@ static void heir_open(struct heir *heir)
     struct sr_err err = {0};
     strongroom__offsite_record__init(&heir->record);
     for (size_t i = 0; i < KEYS; i++) {
-        good(sr_archive_secret_draw(&heir->secrets[i], &err), &err);
+        good(sr_backup_secret_generate(&heir->secrets[i], &err), &err);
     }
     for (size_t i = 0; i + 1 < KEYS; i++) {
         Strongroom__OffsiteFormer *former = heir->list[i] = &heir->former[i];
-        good(sr_succession_sign(heir->secrets[i]->signing_seed, heir->secrets[i + 1]->public_key,
+        good(sr_rotation_chain_sign(heir->secrets[i]->signing_seed, heir->secrets[i + 1]->public_key,
                                 heir->signatures[i], &err),
              &err);
         strongroom__offsite_former__init(former);
@@ -876,7 +876,7 @@ static void keys_follow_each_other(void **state)
     assert_false(sr_signers_have(manifest, heir.secrets[0]->public_key));
     sr_manifest_free(manifest);
     for (size_t i = 0; i < KEYS; i++) {
-        sr_archive_secret_free(heir.secrets[i]);
+        sr_backup_secret_free(heir.secrets[i]);
     }
 }
 

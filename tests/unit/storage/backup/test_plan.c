@@ -5,7 +5,7 @@
 #include "tests/unit/storage/backup/shipped.h"
 #include "tests/unit/storage/target/memory_target.h"
 
-static const struct sr_plan_wish anything = {0};
+static const struct sr_restore_options anything = {0};
 
 static int64_t until_of(const struct sr_manifest *manifest)
 {
@@ -19,7 +19,7 @@ static void check_steps(const struct sr_plan *plan)
     assert_true(plan->step_count > 0);
     assert_int_equal(plan->steps[0]->said->kind, SR_ARCHIVE_FULL);
     for (size_t i = 1; i < plan->step_count; i++) {
-        assert_int_equal(plan->steps[i]->said->kind, SR_ARCHIVE_CHANGES);
+        assert_int_equal(plan->steps[i]->said->kind, SR_ARCHIVE_INCREMENTAL);
         assert_true(plan->steps[i]->said->since_revision <= until_of(plan->steps[i - 1]));
         assert_true(until_of(plan->steps[i]) > until_of(plan->steps[i - 1]));
     }
@@ -38,7 +38,7 @@ static void test_all_there_is(void **state)
     check_steps(plan);
     assert_int_equal(plan->cluster_count, 1);
     assert_int_equal(plan->cluster_id, FIXTURE_CLUSTER);
-    assert_int_equal(plan->clusters[0].snapshots, 2);
+    assert_int_equal(plan->clusters[0].full_backups, 2);
     assert_int_equal(plan->clusters[0].newest_revision, revision);
     assert_int_equal(plan->full_count, 2);
     assert_ptr_equal(plan->steps[0], plan->full[1]);
@@ -59,7 +59,7 @@ static void test_every_revision_has_a_way(void **state)
     int64_t first = until_of(all->full[0]);
     (void)state;
     for (int64_t revision = first; revision <= all->revision; revision++) {
-        struct sr_plan_wish wish = {.revision = revision};
+        struct sr_restore_options wish = {.revision = revision};
         struct sr_plan *plan = shipped_plan_ok(world, &wish);
         check_steps(plan);
         bool second = revision >= until_of(plan->full[1]);
@@ -73,10 +73,10 @@ static void test_every_revision_has_a_way(void **state)
         assert_int_equal(plan->reach_revision, all->revision);
         sr_plan_free(plan);
     }
-    struct sr_plan_wish before = {.revision = first - 1};
+    struct sr_restore_options before = {.revision = first - 1};
     shipped_refused(world, &before, SR_NOT_FOUND,
                     "that revision is before the oldest snapshot that is there");
-    struct sr_plan_wish beyond = {.revision = all->revision + 1};
+    struct sr_restore_options beyond = {.revision = all->revision + 1};
     shipped_refused(world, &beyond, SR_NOT_FOUND, "is not there: what is there ends at");
     sr_plan_free(all);
     world_close(world);
@@ -89,7 +89,7 @@ static void test_every_second_has_a_way(void **state)
     uint64_t first = sr_plan_time(all->full[0]);
     (void)state;
     for (uint64_t ms = first; ms <= all->reach_ms; ms += 500) {
-        struct sr_plan_wish wish = {.time_ms = ms};
+        struct sr_restore_options wish = {.time_ms = ms};
         struct sr_plan *plan = shipped_plan_ok(world, &wish);
         check_steps(plan);
         assert_true(sr_plan_time(plan->steps[0]) <= ms);
@@ -99,9 +99,9 @@ static void test_every_second_has_a_way(void **state)
         }
         sr_plan_free(plan);
     }
-    struct sr_plan_wish before = {.time_ms = first - 1};
+    struct sr_restore_options before = {.time_ms = first - 1};
     shipped_refused(world, &before, SR_NOT_FOUND, "is before the oldest snapshot that is there");
-    struct sr_plan_wish later = {.time_ms = all->reach_ms + HOUR};
+    struct sr_restore_options later = {.time_ms = all->reach_ms + HOUR};
     struct sr_plan *plan = shipped_plan_ok(world, &later);
     assert_int_equal(plan->revision, all->revision);
     assert_true(shipped_has_note(plan, "nothing was shipped between"));
@@ -113,7 +113,7 @@ static void test_every_second_has_a_way(void **state)
 static void test_one_snapshot_is_asked_for(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan_wish wish = {.sequence = 1, .target = "far"};
+    struct sr_restore_options wish = {.sequence = 1, .target = "far"};
     (void)state;
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     check_steps(plan);
@@ -128,7 +128,7 @@ static void test_one_snapshot_is_asked_for(void **state)
 static void test_nothing_is_there(void **state)
 {
     struct world *world = world_open(DAY);
-    struct sr_plan_wish wish = {.cluster_id = 0xaa};
+    struct sr_restore_options wish = {.cluster_id = 0xaa};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     shipped_refused(world, &anything, SR_NOT_FOUND, "there is nothing that a cluster has shipped");
@@ -165,7 +165,7 @@ static void test_several_clusters(void **state)
     (void)snprintf(copy, sizeof(copy), "00000000000000aa%s", strchr(name, '/'));
     copy_as(world, name, copy);
     shipped_refused(world, &anything, SR_INVALID, "there are 2 clusters: say which one is meant");
-    struct sr_plan_wish wish = {.cluster_id = FIXTURE_CLUSTER};
+    struct sr_restore_options wish = {.cluster_id = FIXTURE_CLUSTER};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->full_count, 2);
     sr_plan_free(plan);
@@ -178,7 +178,7 @@ static void test_who_has_signed(void **state)
 {
     struct world *world = backup_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
-    struct sr_plan_wish wish = {.signed_by = all->fingerprint};
+    struct sr_restore_options wish = {.signed_by = all->fingerprint};
     uint8_t other[SR_SIGNING_BYTES] = {1};
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     (void)state;
@@ -186,11 +186,11 @@ static void test_who_has_signed(void **state)
     sr_fingerprint(other, fingerprint);
     wish.signed_by = fingerprint;
     shipped_refused(world, &wish, SR_REFUSED, "foreign: ");
-    wish = (struct sr_plan_wish){.public_key = other};
+    wish = (struct sr_restore_options){.public_key = other};
     shipped_refused(world, &wish, SR_REFUSED, "foreign: ");
-    wish = (struct sr_plan_wish){.target = "near"};
+    wish = (struct sr_restore_options){.target = "near"};
     shipped_refused(world, &wish, SR_REFUSED, "foreign: it was made for target far");
-    wish = (struct sr_plan_wish){.revision_min = all->revision};
+    wish = (struct sr_restore_options){.revision_min = all->revision};
     sr_plan_free(shipped_plan_ok(world, &wish));
     wish.revision_min++;
     shipped_refused(world, &wish, SR_REFUSED, "stale: all that is there ends at revision");
@@ -220,7 +220,7 @@ static void test_a_forged_manifest(void **state)
     fixture_ok(sr_manifest_sign(all->full[1]->said, seed, &good, sha256, &err), &err);
     shipped_write(world, name, good.data, good.size);
     sr_plan_free(shipped_plan_ok(world, &anything));
-    shipped_name(world, SR_ARCHIVE_CHANGES, SR_OBJECT_MANIFEST, -1, name);
+    shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -1, name);
     shipped_write(world, name, file.data, file.size);
     shipped_refused(world, &anything, SR_REFUSED, "foreign: ");
     sr_buf_close(&file);
@@ -234,7 +234,7 @@ static void test_a_forged_manifest(void **state)
 static void test_every_flip_of_a_manifest_is_refused(void **state)
 {
     struct world *world = backup_world();
-    static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_CHANGES};
+    static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
     (void)state;
     for (size_t k = 0; k < 2; k++) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -301,13 +301,13 @@ static void test_a_snapshot_that_is_gone(void **state)
 static void test_changes_that_are_gone(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan_wish salvage = {.salvage = true};
+    struct sr_restore_options salvage = {.salvage = true};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     assert_true(all->step_count > 3);
     int64_t left = until_of(all->steps[all->step_count - 3]);
-    shipped_name(world, SR_ARCHIVE_CHANGES, SR_OBJECT_MANIFEST, -2, name);
+    shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, name);
     shipped_remove(world, name);
     shipped_refused(world, &anything, SR_CORRUPT, "truncated: changes");
     struct sr_plan *plan = shipped_plan_ok(world, &salvage);
@@ -316,7 +316,7 @@ static void test_changes_that_are_gone(void **state)
     assert_int_equal(plan->reach_revision, all->revision);
     assert_true(shipped_has_note(plan, "are missing"));
     sr_plan_free(plan);
-    struct sr_plan_wish before = {.revision = left}; /* what is behind it does not matter */
+    struct sr_restore_options before = {.revision = left}; /* what is behind it does not matter */
     plan = shipped_plan_ok(world, &before);
     assert_int_equal(plan->revision, left);
     sr_plan_free(plan);
@@ -327,7 +327,7 @@ static void test_changes_that_are_gone(void **state)
 static void test_salvage_leaves_out_what_is_damaged(void **state)
 {
     struct world *world = backup_world();
-    struct sr_plan_wish salvage = {.salvage = true};
+    struct sr_restore_options salvage = {.salvage = true};
     char name[SR_OBJECT_NAME_BYTES_MAX];
     (void)state;
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, name);
@@ -351,9 +351,9 @@ static void test_salvage_goes_without_damaged_archives(void **state)
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     struct sr_plan_without without[] = {
         {SR_ARCHIVE_FULL, all->full[1]->said->sequence},
-        {SR_ARCHIVE_CHANGES, sr_plan_last(all)->said->sequence},
+        {SR_ARCHIVE_INCREMENTAL, sr_plan_last(all)->said->sequence},
     };
-    struct sr_plan_wish salvage = {.salvage = true, .without = without, .without_count = 1};
+    struct sr_restore_options salvage = {.salvage = true, .without = without, .without_count = 1};
     (void)state;
     struct sr_plan *plan = shipped_plan_ok(world, &salvage);
     check_steps(plan);
@@ -404,15 +404,15 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
     int64_t second = until_of(plan->full[1]);
     assert_true(second > before + 50);
     sr_plan_free(plan);
-    struct sr_plan_wish wish = {.revision = before};
+    struct sr_restore_options wish = {.revision = before};
     plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->revision, before);
     sr_plan_free(plan);
     wish.revision = before + 20;
     shipped_refused(world, &wish, SR_NOT_FOUND, "were never shipped, or are gone");
-    wish = (struct sr_plan_wish){.time_ms = before_ms + SECOND / 2};
+    wish = (struct sr_restore_options){.time_ms = before_ms + SECOND / 2};
     shipped_refused(world, &wish, SR_NOT_FOUND, "were never shipped, or are gone");
-    wish = (struct sr_plan_wish){.sequence = 1}; /* a restore test of it goes as far as it can */
+    wish = (struct sr_restore_options){.sequence = 1}; /* a restore test of it goes as far as it can */
     plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->revision, before);
     assert_true(shipped_has_note(plan, "are missing"));
@@ -425,7 +425,7 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
 /* All that was shipped, in a place whose faults are the test's. */
 static void copy_all(struct world *world, struct memory_place *place)
 {
-    static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_CHANGES};
+    static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
     for (size_t k = 0; k < 2; k++) {
         struct objects objects = world_objects(world, kinds[k]);
         for (size_t i = 0; i < objects.count; i++) {
@@ -437,7 +437,7 @@ static void copy_all(struct world *world, struct memory_place *place)
     }
 }
 
-static int plan_of(struct memory_place *place, const struct sr_plan_wish *wish,
+static int plan_of(struct memory_place *place, const struct sr_restore_options *wish,
                    struct sr_plan **ret, struct sr_err *err)
 {
     struct sr_target *target = memory_target(place);
@@ -465,7 +465,7 @@ static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **sta
     assert_true(shipped_has_note(plan, "cannot be read: "));
     int64_t base = until_of(sr_plan_base(plan));
     sr_plan_free(plan);
-    struct sr_plan_wish wish = {.revision = base - 1};
+    struct sr_restore_options wish = {.revision = base - 1};
     assert_int_equal(plan_of(&place, &wish, &plan, &err), SR_REFUSED);
     assert_non_null(strstr(err.text, "InvalidObjectState"));
     sr_plan_free(plan);
@@ -475,7 +475,7 @@ static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **sta
     fixture_ok(plan_of(&place, &anything, &plan, &err), &err);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
-    shipped_name(world, SR_ARCHIVE_CHANGES, SR_OBJECT_MANIFEST, -2, second);
+    shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, second);
     memory_get_object(&place, second)->unreadable = true;
     assert_int_equal(plan_of(&place, &anything, &plan, &err), SR_REFUSED);
     assert_non_null(strstr(err.text, second));
@@ -507,7 +507,7 @@ static void test_what_could_not_be_removed_is_offered(void **state)
     int64_t oldest = until_of(plan->full[0]);
     sr_plan_free(plan);
     for (int64_t revision = oldest; revision < oldest + 12; revision++) {
-        struct sr_plan_wish wish = {.revision = revision};
+        struct sr_restore_options wish = {.revision = revision};
         fixture_ok(plan_of(&place, &wish, &plan, &err), &err);
         assert_int_equal(plan->revision, revision);
         check_steps(plan);
@@ -523,9 +523,9 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
     struct world *world = backup_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     const uint64_t last_ms = all->reach_ms;
-    size_t middle = all->changes_count / 2;
-    Strongroom__Manifest *again = all->changes[middle]->said;
-    const uint64_t from_ms = sr_plan_time(all->changes[middle]) + 1;
+    size_t middle = all->incremental_count / 2;
+    Strongroom__Manifest *again = all->incrementals[middle]->said;
+    const uint64_t from_ms = sr_plan_time(all->incrementals[middle]) + 1;
     uint8_t seed[SR_SIGNING_BYTES]; /* the cluster's own */
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     char object[SR_OBJECT_NAME_BYTES_MAX];
@@ -536,15 +536,15 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
     memset(seed, 7, sizeof(seed));
     again->sequence = 99;
     again->begun_ms = again->ended_ms = again->newest_change_ms = last_ms + MINUTE;
-    sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_CHANGES, 99, again->until_revision,
+    sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 99, again->until_revision,
                    SR_OBJECT_ARCHIVE, object);
-    sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_CHANGES, 99, again->until_revision,
+    sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 99, again->until_revision,
                    SR_OBJECT_MANIFEST, name);
     again->object = object;
     fixture_ok(sr_manifest_sign(again, seed, &file, sha256, &err), &err);
     shipped_write(world, name, file.data, file.size);
     for (uint64_t ms = from_ms; ms <= last_ms; ms += 500) {
-        struct sr_plan_wish wish = {.time_ms = ms};
+        struct sr_restore_options wish = {.time_ms = ms};
         struct sr_plan *plan = shipped_plan_ok(world, &wish);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
         sr_plan_free(plan);
@@ -575,7 +575,7 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
                    theirs);
     shipped_write(world, theirs, file.data, file.size);
     shipped_refused(world, &anything, SR_REFUSED, "--signed-by says which one is meant");
-    struct sr_plan_wish wish = {.signed_by = all->fingerprint};
+    struct sr_restore_options wish = {.signed_by = all->fingerprint};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->full_count, 2);
     assert_int_equal(plan->revision, all->revision);

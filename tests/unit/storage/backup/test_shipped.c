@@ -10,7 +10,7 @@
 #include "storage/backup/manifest.h"
 
 struct shipped {
-    struct sr_archive_secret *secret;
+    struct sr_backup_secret *secret;
     struct sr_recovery_private *recovery;
     struct sr_buf archive;
     struct sr_buf manifest;
@@ -45,7 +45,7 @@ static void ship_full(struct fixture *fixture, struct shipped *shipped)
     struct sr_manifest_draft draft;
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     struct sr_err err = {0};
-    fixture_ok(sr_store_archive_secret(fixture->store, &shipped->secret, &err), &err);
+    fixture_ok(sr_store_backup_secret(fixture->store, &shipped->secret, &err), &err);
     fixture_ok(sr_recovery_draw(&shipped->recovery, &err), &err);
     struct sr_archive_keyring ring = {.secret = shipped->secret,
                                       .recovery = &shipped->recovery->public_half,
@@ -74,7 +74,7 @@ static int setup(void **state)
                                             (const uint8_t *)"who votes", 9, &err),
                &err);
     applied(fixture, init_voters(3));
-    applied(fixture, init_offsite(0xa7));
+    applied(fixture, init_backup(0xa7));
     for (int i = 0; i < 300; i++) {
         applied(fixture, put_text(random_key(&(uint64_t){(uint64_t)i + 1}), "some value"));
     }
@@ -84,7 +84,7 @@ static int setup(void **state)
 
 static void shipped_close(struct shipped *shipped)
 {
-    sr_archive_secret_free(shipped->secret);
+    sr_backup_secret_free(shipped->secret);
     sr_recovery_private_free(shipped->recovery);
     sr_buf_close(&shipped->archive);
     sr_buf_close(&shipped->manifest);

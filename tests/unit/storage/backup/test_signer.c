@@ -8,7 +8,7 @@
 #include "storage/backup/verify.h"
 #include "storage/keys/succession.h"
 
-static const struct sr_plan_wish anything = {0};
+static const struct sr_restore_options anything = {0};
 
 static int64_t until_of(const struct sr_manifest *manifest)
 {
@@ -17,7 +17,7 @@ static int64_t until_of(const struct sr_manifest *manifest)
 
 static void fingerprint_of(uint64_t removals, char out[SR_FINGERPRINT_CHARS + 1])
 {
-    uint8_t secret[SR_ARCHIVE_SECRET_BYTES];
+    uint8_t secret[SR_BACKUP_SECRET_BYTES];
     uint8_t key[SR_SIGNING_BYTES];
     struct sr_err err = {0};
     world_secret_of(removals, secret);
@@ -38,11 +38,11 @@ static struct world *renewed_world(void)
 /* Every revision from the first snapshot on, and every second. */
 static void expect_all(struct world *world, const char *signed_by)
 {
-    struct sr_plan_wish wish = {.signed_by = signed_by};
+    struct sr_restore_options wish = {.signed_by = signed_by};
     struct sr_plan *all = shipped_plan_ok(world, &wish);
     assert_int_equal(all->revision, sr_store_revision(world->fixture.store));
     for (int64_t revision = until_of(all->full[0]); revision <= all->revision; revision++) {
-        struct sr_plan_wish up_to = {.revision = revision, .signed_by = signed_by};
+        struct sr_restore_options up_to = {.revision = revision, .signed_by = signed_by};
         struct sr_plan *plan = shipped_plan_ok(world, &up_to);
         assert_int_equal(plan->revision, revision);
         assert_true(until_of(sr_plan_last(plan)) >= revision);
@@ -50,7 +50,7 @@ static void expect_all(struct world *world, const char *signed_by)
         sr_plan_free(plan);
     }
     for (uint64_t ms = sr_plan_time(all->full[0]); ms <= all->reach_ms; ms += 3 * SECOND) {
-        struct sr_plan_wish up_to = {.time_ms = ms, .signed_by = signed_by};
+        struct sr_restore_options up_to = {.time_ms = ms, .signed_by = signed_by};
         struct sr_plan *plan = shipped_plan_ok(world, &up_to);
         assert_true(sr_plan_time(sr_plan_last(plan)) >= ms);
         sr_plan_free(plan);
@@ -74,7 +74,7 @@ static void test_what_was_shipped_before_is_restored(void **state)
     expect_all(world, NULL);
     expect_all(world, present);
     /* Who has the old paper is told. */
-    struct sr_plan_wish wish = {.signed_by = old};
+    struct sr_restore_options wish = {.signed_by = old};
     plan = shipped_plan_ok(world, &wish);
     assert_string_equal(plan->fingerprint, old);
     assert_int_equal(plan->full_count, 2);
@@ -125,11 +125,11 @@ static void test_many_removals_between_two_snapshots(void **state)
         world_reseal(world);
     }
     ship_changes(world, 5);
-    struct sr_plan_wish wish = {.sequence = 1};
+    struct sr_restore_options wish = {.sequence = 1};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->full[plan->full_count - 1]->said->n_former_keys, 41);
-    assert_int_equal(sr_plan_last(plan)->said->kind, SR_ARCHIVE_CHANGES);
-    assert_int_equal(sr_plan_last(plan)->said->n_former_keys, SR_BACKUP_FORMER_OF_CHANGES_MAX);
+    assert_int_equal(sr_plan_last(plan)->said->kind, SR_ARCHIVE_INCREMENTAL);
+    assert_int_equal(sr_plan_last(plan)->said->n_former_keys, SR_INCREMENTAL_RETIRED_KEYS_MAX);
     sr_plan_free(plan);
     expect_all(world, NULL);
     world_close(world);
@@ -198,7 +198,7 @@ static void test_before_there_is_a_snapshot_by_the_new_key(void **state)
 static void forge(struct world *world, Strongroom__Manifest *said, uint64_t removals,
                   uint64_t sequence, int64_t revision)
 {
-    uint8_t secret[SR_ARCHIVE_SECRET_BYTES];
+    uint8_t secret[SR_BACKUP_SECRET_BYTES];
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     char object[SR_OBJECT_NAME_BYTES_MAX];
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -244,7 +244,7 @@ static void test_a_snapshot_in_the_place_of_one_that_is_gone(void **state)
     (void)state;
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     shipped_remove(world, name);
-    struct sr_plan_wish wish = {.revision = until_of(all->full[1]) - 1};
+    struct sr_restore_options wish = {.revision = until_of(all->full[1]) - 1};
     forge(world, all->full[0]->said, 0, all->full[0]->said->sequence, until_of(all->full[0]));
     shipped_refused(world, &wish, SR_NOT_FOUND, "is before the oldest snapshot");
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
@@ -259,27 +259,27 @@ static void test_a_snapshot_in_the_place_of_one_that_is_gone(void **state)
 static void test_changes_of_who_was_removed(void **state)
 {
     struct world *world = renewed_world();
-    struct sr_plan_wish wish = {.sequence = 1};
+    struct sr_restore_options wish = {.sequence = 1};
     struct sr_plan *all = shipped_plan_ok(world, &wish);
     uint64_t last_sequence = sr_plan_last(all)->said->sequence;
     (void)state;
-    for (size_t i = 0; i < all->changes_count; i++) {
-        struct sr_manifest *one = all->changes[i];
+    for (size_t i = 0; i < all->incremental_count; i++) {
+        struct sr_manifest *one = all->incrementals[i];
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_CHANGES, one->said->sequence, until_of(one),
+        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, one->said->sequence, until_of(one),
                        SR_OBJECT_MANIFEST, name);
         struct sr_buf good = shipped_read(world, name);
         uint64_t versions = one->said->versions + 1; /* as forge says */
         forge(world, one->said, 0, one->said->sequence, until_of(one));
         for (int64_t revision = one->said->since_revision; revision <= until_of(one) + 1;
              revision++) {
-            struct sr_plan_wish up_to = {.revision = revision, .sequence = 1};
+            struct sr_restore_options up_to = {.revision = revision, .sequence = 1};
             struct sr_plan *plan = NULL;
             struct sr_err err = {0};
             (void)shipped_plan(world, &up_to, &plan, &err);
             for (size_t step = 0; step < plan->step_count; step++) {
                 const Strongroom__Manifest *said = plan->steps[step]->said;
-                assert_false(said->kind == SR_ARCHIVE_CHANGES &&
+                assert_false(said->kind == SR_ARCHIVE_INCREMENTAL &&
                              said->sequence == one->said->sequence && said->versions == versions);
             }
             sr_plan_free(plan);
@@ -288,7 +288,7 @@ static void test_changes_of_who_was_removed(void **state)
         sr_buf_close(&good);
     }
     /* Behind the last, and beyond all. */
-    Strongroom__Manifest *later = all->changes[0]->said;
+    Strongroom__Manifest *later = all->incrementals[0]->said;
     later->since_revision = all->revision;
     forge(world, later, 0, last_sequence + 50, all->revision + 1000);
     expect_all(world, NULL);
@@ -301,24 +301,24 @@ static void test_changes_of_who_was_removed(void **state)
 static void test_the_same_changes_once_more(void **state)
 {
     struct world *world = renewed_world();
-    struct sr_plan_wish wish = {.sequence = 1};
+    struct sr_restore_options wish = {.sequence = 1};
     struct sr_plan *all = shipped_plan_ok(world, &wish);
     (void)state;
-    for (size_t i = 1; i < all->changes_count; i++) {
-        struct sr_manifest *one = all->changes[i];
+    for (size_t i = 1; i < all->incremental_count; i++) {
+        struct sr_manifest *one = all->incrementals[i];
         uint64_t sequence = one->said->sequence;
         char name[SR_OBJECT_NAME_BYTES_MAX];
         one->said->previous = NULL;
         forge(world, one->said, 0, 1, until_of(one));
         for (int64_t revision = one->said->since_revision + 1; revision <= until_of(one);
              revision++) {
-            struct sr_plan_wish up_to = {.revision = revision, .sequence = 1};
+            struct sr_restore_options up_to = {.revision = revision, .sequence = 1};
             struct sr_plan *plan = shipped_plan_ok(world, &up_to);
             assert_int_equal(plan->revision, revision);
             assert_int_equal(sr_plan_last(plan)->said->sequence, sequence);
             sr_plan_free(plan);
         }
-        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_CHANGES, 1, until_of(one), SR_OBJECT_MANIFEST,
+        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 1, until_of(one), SR_OBJECT_MANIFEST,
                        name);
         shipped_remove(world, name);
     }
@@ -332,15 +332,15 @@ static void test_another_successor(void **state)
     struct world *world = renewed_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     Strongroom__Manifest *said = all->full[2]->said;
-    uint8_t old[SR_ARCHIVE_SECRET_BYTES];
-    uint8_t own[SR_ARCHIVE_SECRET_BYTES];
+    uint8_t old[SR_BACKUP_SECRET_BYTES];
+    uint8_t own[SR_BACKUP_SECRET_BYTES];
     uint8_t key[SR_SIGNING_BYTES];
     struct sr_err err = {0};
     (void)state;
     world_secret_of(0, old);
     world_secret_of(55, own);
     fixture_ok(sr_ed25519_public(own, key, &err), &err);
-    fixture_ok(sr_succession_sign(old, key, said->former_keys[0]->signature.data, &err), &err);
+    fixture_ok(sr_rotation_chain_sign(old, key, said->former_keys[0]->signature.data, &err), &err);
     forge(world, said, 55, 99, all->revision + 1000);
     shipped_refused(world, &anything, SR_REFUSED, "--signed-by says which one is meant");
     expect_all(world, all->fingerprint);
@@ -356,11 +356,11 @@ static void expect_verified(struct world *world, size_t slice, uint64_t foreign)
     struct sr_verify verify = {.targets = {&target, 1}, .slice = slice};
     struct sr_verified verified = {0};
     struct sr_err err = {0};
-    struct objects changes = world_objects(world, SR_ARCHIVE_CHANGES);
+    struct objects changes = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     fixture_ok(sr_verify_all(&verify, &verified, &err), &err);
     assert_int_equal(verified.faults, 0);
-    assert_int_equal(verified.snapshots, 3);
-    assert_int_equal(verified.changes, changes.count / 2);
+    assert_int_equal(verified.full_backups, 3);
+    assert_int_equal(verified.incrementals, changes.count / 2);
     assert_int_equal(verified.plan->foreign, foreign);
     sr_plan_free(verified.plan);
     sr_free(changes.names);

@@ -17,7 +17,7 @@ static void check_refused(struct staging *staging, int status, const char *sente
 
 static void test_all_there_is(void **state)
 {
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
     struct staging staging;
     struct sr_store_point point = {0};
@@ -38,30 +38,30 @@ static void test_all_there_is(void **state)
 /* With the cluster's own secret, as a restore test on a node has it. */
 static void test_with_the_secret_of_the_cluster(void **state)
 {
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     struct staging staging;
     (void)state;
-    fixture_ok(sr_store_archive_secret(world->fixture.store, &secret, &err), &err);
+    fixture_ok(sr_store_backup_secret(world->fixture.store, &secret, &err), &err);
     staging_open(&staging, world, &anything);
     staging.keys = (struct sr_archive_keyring){.secret = secret};
     assert_true(staging_run(&staging).state_hash_is_proven);
     staging_close(&staging);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     world_close(world);
 }
 
 static void test_every_revision(void **state)
 {
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     (void)state;
     for (int64_t revision = all->full[0]->said->until_revision; revision <= all->revision;
          revision++) {
-        struct sr_plan_wish wish = {.revision = revision};
+        struct sr_restore_options wish = {.revision = revision};
         struct staging staging;
         staging_open(&staging, world, &wish);
         struct sr_stage_result result = staging_run(&staging);
@@ -94,7 +94,7 @@ static void test_every_few_seconds(void **state)
     }
     world_run(world, MINUTE, SECOND);
     for (size_t i = 0; i < count; i += 7) {
-        struct sr_plan_wish wish = {.time_ms = times[i] + 300};
+        struct sr_restore_options wish = {.time_ms = times[i] + 300};
         struct staging staging;
         staging_open(&staging, world, &wish);
         struct sr_stage_result result = staging_run(&staging);
@@ -108,7 +108,7 @@ static void test_every_few_seconds(void **state)
 
 static void test_revisions_go_on_later(void **state)
 {
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
     struct staging staging;
     enum sr_api_error error = SR_API_NONE;
@@ -131,15 +131,15 @@ static void test_revisions_go_on_later(void **state)
 
 static void test_keys_that_do_not_fit(void **state)
 {
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
     struct sr_recovery_private *other = NULL;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     struct staging staging;
     (void)state;
     fixture_ok(sr_recovery_draw(&other, &err), &err);
-    fixture_ok(sr_archive_secret_draw(&secret, &err), &err);
+    fixture_ok(sr_backup_secret_generate(&secret, &err), &err);
     staging_open(&staging, world, &anything);
     staging.keys = (struct sr_archive_keyring){.recovery_private = other};
     check_refused(&staging, SR_KEY, "key");
@@ -148,7 +148,7 @@ static void test_keys_that_do_not_fit(void **state)
     staging.keys = (struct sr_archive_keyring){0};
     check_refused(&staging, SR_KEY, "key");
     staging_close(&staging);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     sr_recovery_private_free(other);
     world_close(world);
 }
@@ -163,7 +163,7 @@ static void copy(const char *from, const char *to)
 /* Behind the back of what compared it when it was fetched. */
 static void test_another_archive_in_its_place(void **state)
 {
-    struct sr_plan_wish first = {.sequence = 1};
+    struct sr_restore_options first = {.sequence = 1};
     struct world *world = backup_world();
     struct sr_err err = {0};
     struct staging staging;
@@ -189,7 +189,7 @@ static void test_another_archive_in_its_place(void **state)
 
 static void test_an_archive_that_is_harmed(void **state)
 {
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
     struct sr_err err = {0};
     struct stat info;
@@ -230,7 +230,7 @@ static void stop(void *arg, size_t number, uint64_t bytes)
 
 static void test_it_stops_when_told_to(void **state)
 {
-    const struct sr_plan_wish anything = {0};
+    const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
     struct staging staging;
     (void)state;

@@ -26,7 +26,7 @@ static void chain_add_full(struct chain *chain, struct fixture *source)
 static void chain_add_changes(struct chain *chain, struct fixture *source, int64_t since)
 {
     chain->archives[chain->count] =
-        archive_changes(source, since, 0, NULL, 0, chain->count, &chain->infos[chain->count]);
+        archive_incremental(source, since, 0, NULL, 0, chain->count, &chain->infos[chain->count]);
     chain->count++;
 }
 
@@ -272,11 +272,11 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     sr_store_keep_after(source->store, INT64_MAX);
     (void)apply(source, put_text("one", "more"));
     fixture_settle(source);
-    assert_int_equal(archive_changes_fail(source, since, &err), SR_REFUSED);
+    assert_int_equal(archive_incremental_fail(source, since, &err), SR_REFUSED);
     assert_non_null(strstr(err.text, "a compaction to revision 6 has removed some of it"));
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
     struct sr_archive_info info;
-    struct sr_buf later = archive_changes(source, 6, 0, NULL, 0, 1, &info);
+    struct sr_buf later = archive_incremental(source, 6, 0, NULL, 0, 1, &info);
     assert_int_equal(info.versions, 1);
     sr_buf_close(&later);
     fixture_close(&target);
@@ -394,10 +394,10 @@ static void it_stops_at_any_time(void **state)
         (void)apply(source, put_text("k", "v"));
     }
     fixture_flush(source);
-    struct sr_archive_mark marks[] = {{first - 3, 900},   {first + 4, 1000}, {first + 5, 2000},
+    struct sr_time_marker marks[] = {{first - 3, 900},   {first + 4, 1000}, {first + 5, 2000},
                                       {first + 5, 2500},  {first + 9, 1500}, {first + 10, 4000},
                                       {first + 20, 4500}, {first + 30, 4600}};
-    chain.archives[1] = archive_changes(source, first, 0, marks, 8, 5000, &chain.infos[1]);
+    chain.archives[1] = archive_incremental(source, first, 0, marks, 8, 5000, &chain.infos[1]);
     static const struct {
         uint64_t until_ms;
         int64_t more;
@@ -430,9 +430,9 @@ static void changes_may_end_before_the_last_revision(void **state)
     chain.archives[0] = archive_full(source, &chain.infos[0]);
     archive_fill(source, 13, 40);
     int64_t last = sr_store_revision(source->store);
-    chain.archives[1] = archive_changes(source, first, last - 7, NULL, 0, 1, &chain.infos[1]);
+    chain.archives[1] = archive_incremental(source, first, last - 7, NULL, 0, 1, &chain.infos[1]);
     assert_int_equal(chain.infos[1].header.revision, last - 7);
-    chain.archives[2] = archive_changes(source, last - 9, last, NULL, 0, 2, &chain.infos[2]);
+    chain.archives[2] = archive_incremental(source, last - 9, last, NULL, 0, 2, &chain.infos[2]);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     struct sr_staged_result result = restore(&chain, &target, &options);
@@ -564,14 +564,14 @@ static void what_is_not_there_is_said(void **state)
     struct fixture *source = *state;
     struct sr_err err = {0};
 
-    assert_int_equal(archive_changes_fail(source, 1, &err), SR_NOT_FOUND);
+    assert_int_equal(archive_incremental_fail(source, 1, &err), SR_NOT_FOUND);
     fixture_put(source, "k", "2");
-    assert_int_equal(archive_changes_fail(source, 1, &err), SR_NOT_FOUND); /* not flushed */
+    assert_int_equal(archive_incremental_fail(source, 1, &err), SR_NOT_FOUND); /* not flushed */
     fixture_flush(source);
-    assert_int_equal(archive_changes_fail(source, 2, &err), SR_NOT_FOUND);
+    assert_int_equal(archive_incremental_fail(source, 2, &err), SR_NOT_FOUND);
     assert_string_equal(err.text,
                         "write an archive: read changes since revision 2: nothing changed since");
-    assert_int_equal(archive_changes_fail(source, 3, &err), SR_INVALID);
+    assert_int_equal(archive_incremental_fail(source, 3, &err), SR_INVALID);
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
 }
 
@@ -639,22 +639,22 @@ static int put_made(struct sr_staged *staged, struct sr_snapshot_chunk *chunk, s
 /* Begin changes of revision 3 alone, up to its mark. */
 static void begin_made(struct sr_staged *staged, struct sr_snapshot_chunk *chunk)
 {
-    struct sr_changes_header header = {
+    struct sr_incremental_header header = {
         .cluster_id = FIXTURE_CLUSTER,
         .info = {.since = 2, .until = 3, .index = 9, .term = 1, .compact_revision = -1}};
-    struct sr_archive_header archive = {.kind = SR_ARCHIVE_CHANGES,
+    struct sr_archive_header archive = {.kind = SR_ARCHIVE_INCREMENTAL,
                                         .cluster_id = FIXTURE_CLUSTER,
                                         .since = 2,
                                         .revision = 3,
                                         .index = 9,
                                         .term = 1};
-    struct sr_archive_mark mark = {.revision = 3, .time_ms = 1};
+    struct sr_time_marker mark = {.revision = 3, .time_ms = 1};
     struct sr_buf data = {0};
     struct sr_err err = {0};
     fixture_ok(sr_staged_begin(staged, &archive, &err), &err);
-    sr_changes_header_pack(&header, &data);
+    sr_incremental_header_pack(&header, &data);
     fixture_ok(put_made(staged, chunk, &data, &err), &err);
-    sr_changes_mark_pack(&mark, &data);
+    sr_time_marker_pack(&mark, &data);
     fixture_ok(put_made(staged, chunk, &data, &err), &err);
     sr_buf_close(&data);
 }

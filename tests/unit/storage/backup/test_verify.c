@@ -33,7 +33,7 @@ static struct far *far_make(struct world *world)
         far->targets[i] = shipped_target(world);
     }
     struct objects full = world_objects(world, SR_ARCHIVE_FULL);
-    struct objects changes = world_objects(world, SR_ARCHIVE_CHANGES);
+    struct objects changes = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     far->snapshots = full.count / 2;
     far->changes = changes.count / 2;
     sr_free(full.names);
@@ -109,8 +109,8 @@ static void expect_good(struct far *far)
         fail_msg("%llu faults: %s %s", (unsigned long long)far->verified.faults, far->faults[0],
                  far->verified.plan->note_count > 0 ? far->verified.plan->notes[0] : "");
     }
-    assert_int_equal(far->verified.snapshots, far->snapshots);
-    assert_int_equal(far->verified.changes, far->changes);
+    assert_int_equal(far->verified.full_backups, far->snapshots);
+    assert_int_equal(far->verified.incrementals, far->changes);
     assert_int_equal(far->looked, far->snapshots + far->changes);
 }
 
@@ -177,21 +177,21 @@ static void test_who_signed_and_how_far(void **state)
 {
     struct far *far = *state;
     struct sr_verify verify = looking(far, 2);
-    verify.wish.signed_by =
+    verify.options.signed_by =
         "SHA256:0000000000000000000000000000000000000000000000000000000000000000";
     look_ok(far, &verify);
     assert_int_equal(far->verified.faults, far->snapshots + far->changes);
     assert_true(shipped_has_note(far->verified.plan, "foreign: it is signed by"));
     verify = looking(far, 2);
-    verify.wish.revision_min = sr_store_revision(far->world->fixture.store);
+    verify.options.revision_min = sr_store_revision(far->world->fixture.store);
     look_ok(far, &verify);
     expect_good(far);
-    verify.wish.revision_min++;
+    verify.options.revision_min++;
     look_ok(far, &verify);
     assert_int_equal(far->verified.faults, 1);
     assert_true(shipped_has_note(far->verified.plan, "stale: all that is there ends at"));
     struct sr_err err = {0};
-    verify.wish.cluster_id = FIXTURE_CLUSTER + 1;
+    verify.options.cluster_id = FIXTURE_CLUSTER + 1;
     assert_int_equal(look(far, &verify, &err), SR_NOT_FOUND);
 }
 
@@ -217,7 +217,7 @@ static void test_any_object(void **state)
     struct far *far = *state;
     for (int i = 0; i < 8; i++) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        name_of(far, i % 2 == 0 ? SR_ARCHIVE_FULL : SR_ARCHIVE_CHANGES,
+        name_of(far, i % 2 == 0 ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL,
                 i % 4 < 2 ? SR_OBJECT_ARCHIVE : SR_OBJECT_MANIFEST, i / 4 == 0 ? 0 : -2, name);
         struct sr_buf file = shipped_read(far->world, name);
         const size_t places[] = {0, file.size / 2, file.size - 1};
@@ -291,8 +291,8 @@ static void test_what_is_missing_or_swapped(void **state)
     struct far *far = *state;
     char one[SR_OBJECT_NAME_BYTES_MAX];
     char other[SR_OBJECT_NAME_BYTES_MAX];
-    name_of(far, SR_ARCHIVE_CHANGES, SR_OBJECT_ARCHIVE, 2, one);
-    name_of(far, SR_ARCHIVE_CHANGES, SR_OBJECT_ARCHIVE, 3, other);
+    name_of(far, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_ARCHIVE, 2, one);
+    name_of(far, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_ARCHIVE, 3, other);
     move(far, one, "away");
     expect_fault(far, "truncated: it is not there, although its manifest is");
     move(far, other, one); /* in its place */
@@ -329,8 +329,8 @@ static void test_what_is_pruned_meanwhile(void **state)
     look_ok(far, &verify);
     far->meanwhile = NULL;
     assert_int_equal(far->verified.faults, 0);
-    assert_int_equal(far->verified.snapshots, far->snapshots - 1);
-    assert_int_equal(far->verified.changes, far->changes);
+    assert_int_equal(far->verified.full_backups, far->snapshots - 1);
+    assert_int_equal(far->verified.incrementals, far->changes);
 }
 
 /* ---- By slices ---- */
@@ -354,11 +354,11 @@ static void test_slices_miss_what_is_missing(void **state)
     struct sr_verify verify = looking(far, 2);
     for (size_t at = 0; at < far->changes; at++) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        name_of(far, SR_ARCHIVE_CHANGES, SR_OBJECT_MANIFEST, (int)at, name);
+        name_of(far, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, (int)at, name);
         move(far, name, "away");
         for (size_t slice = 1; slice <= 5; slice++) {
             verify.slice = slice;
-            verify.wish.revision_min = 0;
+            verify.options.revision_min = 0;
             look_ok(far, &verify);
             assert_int_equal(far->verified.faults > 0, at > 0 && at + 1 < far->changes);
             assert_int_equal(shipped_has_note(far->verified.plan, "pruned since, or taken away"),

@@ -100,14 +100,14 @@ static void x25519_is_as_the_standard_has_it(void **state)
 
 enum { CONTEXT = SR_ARCHIVE_CONTEXT_BYTES, ENTRY = 1 + 8 + 32 + 48 };
 
-static struct sr_archive_secret *known_secret(void)
+static struct sr_backup_secret *known_secret(void)
 {
-    uint8_t packed[SR_ARCHIVE_SECRET_BYTES];
-    struct sr_archive_secret *secret = NULL;
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     memset(packed, 0x11, 32);
     memset(packed + 32, 0x22, 32);
-    good(sr_archive_secret_unpack(packed, &secret, &err), &err);
+    good(sr_backup_secret_unpack(packed, &secret, &err), &err);
     return secret;
 }
 
@@ -122,7 +122,7 @@ static struct sr_recovery_private *known_recovery(void)
 static void what_others_wrapped_is_opened(void **state)
 {
     (void)state;
-    struct sr_archive_secret *secret = known_secret();
+    struct sr_backup_secret *secret = known_secret();
     struct sr_recovery_private *recovery = known_recovery();
     struct sr_archive_keyring rings[] = {{.secret = secret}, {.recovery_private = recovery}};
     uint8_t wrapped[2 * ENTRY];
@@ -146,14 +146,14 @@ static void what_others_wrapped_is_opened(void **state)
     char text[SR_FINGERPRINT_CHARS + 1];
     sr_fingerprint(secret->public_key, text);
     assert_string_equal(text, KNOWN_FINGERPRINT);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     sr_recovery_private_free(recovery);
 }
 
 static void fingerprints_are_compared_as_people_write_them(void **state)
 {
     (void)state;
-    struct sr_archive_secret *secret = known_secret();
+    struct sr_backup_secret *secret = known_secret();
     char text[SR_FINGERPRINT_CHARS + 1] = KNOWN_FINGERPRINT;
     assert_true(sr_fingerprint_matches(text, secret->public_key));
     assert_true(sr_fingerprint_matches(text + 7, secret->public_key));
@@ -168,29 +168,29 @@ static void fingerprints_are_compared_as_people_write_them(void **state)
     assert_false(sr_is_fingerprint(text));
     assert_false(sr_is_fingerprint(""));
     assert_false(sr_fingerprint_matches("", secret->public_key));
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
 }
 
 static void an_archive_secret_is_drawn_and_packed(void **state)
 {
     (void)state;
-    struct sr_archive_secret *one = NULL;
-    struct sr_archive_secret *other = NULL;
-    struct sr_archive_secret *again = NULL;
-    uint8_t packed[SR_ARCHIVE_SECRET_BYTES];
+    struct sr_backup_secret *one = NULL;
+    struct sr_backup_secret *other = NULL;
+    struct sr_backup_secret *again = NULL;
+    uint8_t packed[SR_BACKUP_SECRET_BYTES];
     struct sr_err err = {0};
-    good(sr_archive_secret_draw(&one, &err), &err);
-    good(sr_archive_secret_draw(&other, &err), &err);
+    good(sr_backup_secret_generate(&one, &err), &err);
+    good(sr_backup_secret_generate(&other, &err), &err);
     assert_memory_not_equal(one->kek, other->kek, 32);
     assert_memory_not_equal(one->signing_seed, other->signing_seed, 32);
     assert_memory_not_equal(one->kek, one->signing_seed, 32);
-    sr_archive_secret_pack(one, packed);
-    good(sr_archive_secret_unpack(packed, &again, &err), &err);
+    sr_backup_secret_pack(one, packed);
+    good(sr_backup_secret_unpack(packed, &again, &err), &err);
     assert_memory_equal(one, again, sizeof(*one));
-    sr_archive_secret_free(one);
-    sr_archive_secret_free(other);
-    sr_archive_secret_free(again);
-    sr_archive_secret_free(NULL);
+    sr_backup_secret_free(one);
+    sr_backup_secret_free(other);
+    sr_backup_secret_free(again);
+    sr_backup_secret_free(NULL);
 }
 
 /* ---- Recovery keys as text ---- */
@@ -353,7 +353,7 @@ static void files_are_refused_with_a_reason(void **state)
 /* ---- Wrapping ---- */
 
 static struct world {
-    struct sr_archive_secret *secret;
+    struct sr_backup_secret *secret;
     struct sr_recovery_private *recovery[2];
     struct sr_recovery_public public_halves[2];
     uint8_t dek[SR_KEY_BYTES];
@@ -366,7 +366,7 @@ static int wrap_setup(void **state)
     (void)state;
     struct sr_err err = {0};
     memset(&world, 0, sizeof(world));
-    good(sr_archive_secret_draw(&world.secret, &err), &err);
+    good(sr_backup_secret_generate(&world.secret, &err), &err);
     for (int i = 0; i < 2; i++) {
         good(sr_recovery_draw(&world.recovery[i], &err), &err);
         world.public_halves[i] = world.recovery[i]->public_half;
@@ -385,7 +385,7 @@ static int wrap_setup(void **state)
 static int wrap_teardown(void **state)
 {
     (void)state;
-    sr_archive_secret_free(world.secret);
+    sr_backup_secret_free(world.secret);
     sr_recovery_private_free(world.recovery[0]);
     sr_recovery_private_free(world.recovery[1]);
     sr_buf_close(&world.wrapped);
@@ -439,7 +439,7 @@ static void each_who_may_opens_it(void **state)
 static void nobody_else_does(void **state)
 {
     (void)state;
-    struct sr_archive_secret *other_secret = NULL;
+    struct sr_backup_secret *other_secret = NULL;
     struct sr_recovery_private *other = NULL;
     struct sr_archive_keyring ring = {0};
     struct sr_err err = {0};
@@ -452,7 +452,7 @@ static void nobody_else_does(void **state)
     (void)snprintf(id, sizeof(id), "recovery key %016llx",
                    (unsigned long long)sr_get_u64(world.public_halves[1].id));
     assert_non_null(strstr(err.text, id)); /* it says who could */
-    good(sr_archive_secret_draw(&other_secret, &err), &err);
+    good(sr_backup_secret_generate(&other_secret, &err), &err);
     ring = (struct sr_archive_keyring){.secret = other_secret};
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     /* Not even under the name of another key. */
@@ -462,7 +462,7 @@ static void nobody_else_does(void **state)
     ring = (struct sr_archive_keyring){.recovery_private = other};
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_CORRUPT);
     sr_recovery_private_free(other);
-    sr_archive_secret_free(other_secret);
+    sr_backup_secret_free(other_secret);
 }
 
 static void a_wrapped_key_opens_in_its_archive_alone(void **state)

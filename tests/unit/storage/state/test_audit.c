@@ -69,7 +69,7 @@ static void each_command_has_its_entry(void **state)
     applied(*state, under(put_text("l", ""), 26));
     assert_entries(expire(26, 1, COMMANDS_TERM), "lease.expire ok id=1a number=1 term=5 d:l ");
     assert_entries(expire(26, 1, COMMANDS_TERM), "");
-    assert_entries(init_offsite(7), "offsite.init ok ");
+    assert_entries(init_backup(7), "offsite.init ok ");
     applied(*state, init_voters(3));
     assert_entries(check_replicas(), "");
     Strongroom__Command *removal = remove_member(3);
@@ -200,7 +200,7 @@ static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t n
 static void fill(struct fixture *fixture, unsigned count)
 {
     applied(fixture, init_voters(3));
-    applied(fixture, init_offsite(7));
+    applied(fixture, init_backup(7));
     applied(fixture, audit_on());
     for (unsigned i = 2; i <= count; i++) {
         Strongroom__Command *command = with_id(put_long(i % 10), i);
@@ -213,7 +213,7 @@ static void fill(struct fixture *fixture, unsigned count)
 static void pruning_takes_two_clocks_and_our_key(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_buf mark = {0};
     fill(fixture, 300);
     int64_t bytes = sr_gauge_read(&fixture->store->metrics.audit_bytes);
@@ -224,9 +224,9 @@ static void pruning_takes_two_clocks_and_our_key(void **state)
     assert_int_equal(sr_audit_mark_sign(&link, fixture_kek, &mark, NULL), SR_OK);
     assert_entries(pruning(&mark, 2), "");
     link.hash[0] ^= 1;
-    assert_int_equal(sr_store_archive_secret(fixture->store, &secret, NULL), SR_OK);
+    assert_int_equal(sr_store_backup_secret(fixture->store, &secret, NULL), SR_OK);
     assert_int_equal(sr_audit_mark_sign(&link, secret->signing_seed, &mark, NULL), SR_OK);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     assert_entries(pruning(&mark, 2), "");
 
     assert_int_equal(prune_at(fixture, 2, 1201), 200);

@@ -31,7 +31,7 @@ static int setup(void **state)
     struct sr_err err = {0};
     commands_setup(state);
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(7));
+    applied(fixture, init_backup(7));
     applied(fixture, audit_on());
     for (size_t i = 1; i < BLOCKS; i++) {
         struct sr_buf batch = {0};

@@ -18,79 +18,79 @@
 static void there_is_no_record_at_first(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
-    assert_offsite(fixture, "epoch 0:");
-    assert_int_equal(sr_store_archive_secret(fixture->store, &secret, &err), SR_NOT_FOUND);
-    apply_fails(fixture, claim("a", FULL, 1, 1), SR_API_OFFSITE_UNKNOWN);
-    apply_fails(fixture, renew(1), SR_API_OFFSITE_UNKNOWN);
-    apply_fails(fixture, forget("a"), SR_API_OFFSITE_UNKNOWN);
-    applied(fixture, init_offsite(3));
-    assert_offsite(fixture, "epoch 1:");
+    assert_catalog(fixture, "epoch 0:");
+    assert_int_equal(sr_store_backup_secret(fixture->store, &secret, &err), SR_NOT_FOUND);
+    apply_fails(fixture, claim("a", FULL, 1, 1), SR_API_BACKUP_NO_CATALOG);
+    apply_fails(fixture, renew(1), SR_API_BACKUP_NO_CATALOG);
+    apply_fails(fixture, remove_target("a"), SR_API_BACKUP_NO_CATALOG);
+    applied(fixture, init_backup(3));
+    assert_catalog(fixture, "epoch 1:");
 }
 
 static void the_first_secret_counts(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     Strongroom__OffsiteRecord *record = NULL;
-    Strongroom__Command *bad = init_offsite(9);
+    Strongroom__Command *bad = init_backup(9);
     struct sr_err err = {0};
     bad->offsite->init->secret.len--;
-    apply_fails(fixture, bad, SR_API_OFFSITE_INVALID);
-    applied(fixture, init_offsite(3));
-    applied(fixture, init_offsite(4)); /* another leader's, too late */
-    assert_offsite(fixture, "epoch 1:");
-    fixture_ok(sr_store_archive_secret(fixture->store, &secret, &err), &err);
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
+    apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
+    applied(fixture, init_backup(3));
+    applied(fixture, init_backup(4)); /* another leader's, too late */
+    assert_catalog(fixture, "epoch 1:");
+    fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(secret->signing_seed[0], 3);
     assert_int_equal(secret->kek[31], 3);
     assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
     assert_memory_equal(record->archive_kek_id.data, secret->kek_id, SR_KEY_ID_BYTES);
     strongroom__offsite_record__free_unpacked(record, NULL);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
 }
 
 static void after_a_removal_there_is_another_secret(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_archive_secret *before = NULL;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *before = NULL;
+    struct sr_backup_secret *secret = NULL;
     Strongroom__OffsiteRecord *record = NULL;
     struct sr_err err = {0};
-    apply_fails(fixture, reseal(4, 7), SR_API_OFFSITE_UNKNOWN);
-    applied(fixture, init_offsite(3));
+    apply_fails(fixture, rotate_secret(4, 7), SR_API_BACKUP_NO_CATALOG);
+    applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 77));
     applied(fixture, complete(1, 9));
-    fixture_ok(sr_store_archive_secret(fixture->store, &before, &err), &err);
-    apply_fails(fixture, reseal(4, 0), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, reseal(3, 7), SR_API_OFFSITE_INVALID); /* who was removed has it */
-    applied(fixture, reseal(4, 7));
-    applied(fixture, reseal(5, 7)); /* another leader's, too late */
-    apply_fails(fixture, reseal(3, 8), SR_API_OFFSITE_INVALID);
+    fixture_ok(sr_store_backup_secret(fixture->store, &before, &err), &err);
+    apply_fails(fixture, rotate_secret(4, 0), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, rotate_secret(3, 7), SR_API_BACKUP_INVALID); /* who was removed has it */
+    applied(fixture, rotate_secret(4, 7));
+    applied(fixture, rotate_secret(5, 7)); /* another leader's, too late */
+    apply_fails(fixture, rotate_secret(3, 8), SR_API_BACKUP_INVALID);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    fixture_ok(sr_store_archive_secret(fixture->store, &secret, &err), &err);
+    fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     assert_int_equal(secret->kek[0], 4);
     assert_int_equal(secret->signing_seed[0], 4);
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
     assert_memory_equal(record->archive_kek_id.data, secret->kek_id, SR_KEY_ID_BYTES);
     assert_int_equal(record->n_former, 1);
     assert_memory_equal(record->former[0]->public_key.data, before->public_key, SR_SIGNING_BYTES);
     assert_memory_equal(record->former[0]->archive_kek_id.data, before->kek_id, SR_KEY_ID_BYTES);
-    assert_true(sr_backup_has_signed(record, before->public_key));
-    assert_true(sr_backup_has_signed(record, secret->public_key));
-    assert_false(sr_backup_has_signed(record, before->kek));
+    assert_true(sr_backup_is_own_signer(record, before->public_key));
+    assert_true(sr_backup_is_own_signer(record, secret->public_key));
+    assert_false(sr_backup_is_own_signer(record, before->kek));
     assert_false(sr_backup_can_open(record, record->entry[0]));
     strongroom__offsite_record__free_unpacked(record, NULL);
     applied(fixture, claim("a", FULL, 5, 78));
     applied(fixture, complete(2, 10));
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_true(sr_backup_can_open(record, record->entry[1]));
     strongroom__offsite_record__free_unpacked(record, NULL);
-    sr_archive_secret_free(before);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(before);
+    sr_backup_secret_free(secret);
 }
 
 /* As many as there may be are remembered: the newest. */
@@ -98,22 +98,22 @@ static void only_so_many_former_secrets_are_known(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__OffsiteRecord *record = NULL;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
-    applied(fixture, init_offsite(3));
-    for (uint64_t i = 1; i <= SR_BACKUP_FORMER_MAX + 1; i++) {
-        Strongroom__Command *another = reseal(4, i);
+    applied(fixture, init_backup(3));
+    for (uint64_t i = 1; i <= SR_BACKUP_RETIRED_KEYS_MAX + 1; i++) {
+        Strongroom__Command *another = rotate_secret(4, i);
         memcpy(another->offsite->reseal->secret.data, &i, sizeof(i));
         applied(fixture, another);
     }
-    fixture_ok(sr_store_archive_secret(fixture->store, &secret, &err), &err);
-    applied(fixture, reseal(99, SR_BACKUP_FORMER_MAX + 2));
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
-    assert_int_equal(record->n_former, SR_BACKUP_FORMER_MAX);
-    assert_memory_equal(record->former[SR_BACKUP_FORMER_MAX - 1]->public_key.data,
+    fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
+    applied(fixture, rotate_secret(99, SR_BACKUP_RETIRED_KEYS_MAX + 2));
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
+    assert_int_equal(record->n_former, SR_BACKUP_RETIRED_KEYS_MAX);
+    assert_memory_equal(record->former[SR_BACKUP_RETIRED_KEYS_MAX - 1]->public_key.data,
                         secret->public_key, SR_SIGNING_BYTES);
     strongroom__offsite_record__free_unpacked(record, NULL);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
 }
 
 static bool has_run(const uint8_t *data, size_t size, uint8_t fill, size_t length)
@@ -146,12 +146,12 @@ static struct sr_buf file_content(const char *path)
 static void the_secret_is_in_nothing_that_is_shown_or_stored(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__Command *command = init_offsite(0xa7);
+    Strongroom__Command *command = init_backup(0xa7);
     Strongroom__OffsiteRecord *record = NULL;
     struct sr_err err = {0};
     char path[128];
     applied(fixture, command);
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     uint8_t packed[1024];
     size_t size = strongroom__offsite_record__pack(record, packed);
     assert_false(has_run(packed, size, 0xa7, 8));
@@ -169,15 +169,15 @@ static void the_secret_is_in_nothing_that_is_shown_or_stored(void **state)
 static void one_ships_at_a_time(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 77));
-    assert_offsite(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
+    assert_catalog(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
     applied(fixture, claim("a", FULL, 5, 77)); /* the same proposal once more */
-    apply_fails(fixture, claim("a", FULL, 5, 78), SR_API_OFFSITE_CLAIMED);
-    apply_fails(fixture, claim("a", FULL, 6, 77), SR_API_OFFSITE_CLAIMED);
-    applied(fixture, claim("a", CHANGES, 6, 79)); /* another kind, another target: at once */
+    apply_fails(fixture, claim("a", FULL, 5, 78), SR_API_BACKUP_CLAIMED);
+    apply_fails(fixture, claim("a", FULL, 6, 77), SR_API_BACKUP_CLAIMED);
+    applied(fixture, claim("a", INCREMENTAL, 6, 79)); /* another kind, another target: at once */
     applied(fixture, claim("B", FULL, 6, 80));
-    assert_offsite(fixture, "epoch 4: claim B/F 3 by 6 r0 s1; claim a/C 2 by 6 r0 s1;"
+    assert_catalog(fixture, "epoch 4: claim B/F 3 by 6 r0 s1; claim a/C 2 by 6 r0 s1;"
                             " claim a/F 1 by 5 r0 s1; chain B/F claimed 1 last 0@0;"
                             " chain a/C claimed 1 last 0@0 from 0, 0 of 0 B;"
                             " chain a/F claimed 1 last 0@0;");
@@ -186,22 +186,22 @@ static void one_ships_at_a_time(void **state)
 static void an_abandoned_claim_is_taken_over_as_it_was_seen(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 77));
     applied(fixture, renew(1));
-    apply_fails(fixture, replacing(claim("a", FULL, 6, 1), 1, 0), SR_API_OFFSITE_CLAIMED);
-    apply_fails(fixture, replacing(claim("a", FULL, 6, 1), 2, 1), SR_API_OFFSITE_CLAIMED);
+    apply_fails(fixture, replacing(claim("a", FULL, 6, 1), 1, 0), SR_API_BACKUP_CLAIMED);
+    apply_fails(fixture, replacing(claim("a", FULL, 6, 1), 2, 1), SR_API_BACKUP_CLAIMED);
     applied(fixture, replacing(claim("a", FULL, 6, 1), 1, 1));
-    assert_offsite(fixture, "epoch 4: claim a/F 2 by 6 r0 s2; chain a/F claimed 2 last 0@0"
+    assert_catalog(fixture, "epoch 4: claim a/F 2 by 6 r0 s2; chain a/F claimed 2 last 0@0"
                             " failed: the member that shipped went away;");
     /* The first one comes back, and is told. */
-    apply_fails(fixture, renew(1), SR_API_OFFSITE_LOST);
-    apply_fails(fixture, complete(1, 9), SR_API_OFFSITE_LOST);
-    apply_fails(fixture, fail_claim(1, "late"), SR_API_OFFSITE_LOST);
+    apply_fails(fixture, renew(1), SR_API_BACKUP_CLAIM_LOST);
+    apply_fails(fixture, complete(1, 9), SR_API_BACKUP_CLAIM_LOST);
+    apply_fails(fixture, fail_claim(1, "late"), SR_API_BACKUP_CLAIM_LOST);
     applied(fixture, complete(2, 9));
-    assert_offsite(fixture, "epoch 5: chain a/F claimed 2 last 2@9; entry a 2@9;");
+    assert_catalog(fixture, "epoch 5: chain a/F claimed 2 last 2@9; entry a 2@9;");
     /* What is to be replaced has ended. */
-    apply_fails(fixture, replacing(claim("a", FULL, 6, 2), 2, 0), SR_API_OFFSITE_CLAIMED);
+    apply_fails(fixture, replacing(claim("a", FULL, 6, 2), 2, 0), SR_API_BACKUP_CLAIMED);
 }
 
 static void claims_are_checked(void **state)
@@ -210,14 +210,14 @@ static void claims_are_checked(void **state)
     char long_name[SR_BACKUP_NAME_BYTES_MAX + 2];
     memset(long_name, 'x', sizeof(long_name) - 1);
     long_name[sizeof(long_name) - 1] = 0;
-    applied(fixture, init_offsite(3));
-    apply_fails(fixture, claim("", FULL, 5, 1), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, claim("a b", FULL, 5, 1), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, claim("caf\xc3\xa9", FULL, 5, 1), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, claim(long_name, FULL, 5, 1), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, claim("a", 'X', 5, 1), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, claim("a", FULL, 0, 1), SR_API_OFFSITE_INVALID);
-    assert_offsite(fixture, "epoch 1:");
+    applied(fixture, init_backup(3));
+    apply_fails(fixture, claim("", FULL, 5, 1), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, claim("a b", FULL, 5, 1), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, claim("caf\xc3\xa9", FULL, 5, 1), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, claim(long_name, FULL, 5, 1), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, claim("a", 'X', 5, 1), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, claim("a", FULL, 0, 1), SR_API_BACKUP_INVALID);
+    assert_catalog(fixture, "epoch 1:");
     long_name[SR_BACKUP_NAME_BYTES_MAX] = 0;
     applied(fixture, claim(long_name, FULL, 5, 1));
 }
@@ -226,13 +226,13 @@ static void targets_are_bounded(void **state)
 {
     struct fixture *fixture = *state;
     char name[2] = "a";
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     for (int i = 0; i < SR_BACKUP_TARGETS_MAX; i++, name[0]++) {
         applied(fixture, claim(name, FULL, 5, 1));
-        applied(fixture, claim(name, CHANGES, 5, 1));
+        applied(fixture, claim(name, INCREMENTAL, 5, 1));
     }
-    apply_fails(fixture, claim("z", FULL, 5, 1), SR_API_OFFSITE_FULL);
-    applied(fixture, forget("a"));
+    apply_fails(fixture, claim("z", FULL, 5, 1), SR_API_BACKUP_CATALOG_FULL);
+    applied(fixture, remove_target("a"));
     applied(fixture, claim("z", FULL, 5, 1));
 }
 
@@ -242,17 +242,17 @@ static void a_watch_tells_an_abandoned_claim(void **state)
     struct sr_backup_watch watch = {0};
     Strongroom__OffsiteClaim seen = STRONGROOM__OFFSITE_CLAIM__INIT;
     seen.number = 4;
-    assert_false(sr_backup_watch_look(&watch, NULL, 500, 100));
-    assert_false(sr_backup_watch_look(&watch, &seen, 1000, 100));
-    assert_false(sr_backup_watch_look(&watch, &seen, 1099, 100));
-    assert_true(sr_backup_watch_look(&watch, &seen, 1100, 100));
+    assert_false(sr_backup_watch_check(&watch, NULL, 500, 100));
+    assert_false(sr_backup_watch_check(&watch, &seen, 1000, 100));
+    assert_false(sr_backup_watch_check(&watch, &seen, 1099, 100));
+    assert_true(sr_backup_watch_check(&watch, &seen, 1100, 100));
     seen.renewals++;
-    assert_false(sr_backup_watch_look(&watch, &seen, 1200, 100));
-    assert_true(sr_backup_watch_look(&watch, &seen, 1300, 100));
+    assert_false(sr_backup_watch_check(&watch, &seen, 1200, 100));
+    assert_true(sr_backup_watch_check(&watch, &seen, 1300, 100));
     assert_int_equal(watch.number, 4);
     assert_int_equal(watch.renewals, 1);
-    assert_false(sr_backup_watch_look(&watch, NULL, 1400, 100));
-    assert_false(sr_backup_watch_look(&watch, &seen, 1500, 100));
+    assert_false(sr_backup_watch_check(&watch, NULL, 1400, 100));
+    assert_false(sr_backup_watch_check(&watch, &seen, 1500, 100));
 }
 
 /* ---- Shipments ---- */
@@ -260,23 +260,23 @@ static void a_watch_tells_an_abandoned_claim(void **state)
 static void changes_go_on_under_one_claim(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(3));
-    applied(fixture, claim("a", CHANGES, 5, 1));
-    applied(fixture, going_on(complete(1, 10)));
-    applied(fixture, going_on(complete(1, 20)));
-    assert_offsite(fixture, "epoch 4: claim a/C 1 by 5 r2 s3;"
+    applied(fixture, init_backup(3));
+    applied(fixture, claim("a", INCREMENTAL, 5, 1));
+    applied(fixture, keeping_claim(complete(1, 10)));
+    applied(fixture, keeping_claim(complete(1, 20)));
+    assert_catalog(fixture, "epoch 4: claim a/C 1 by 5 r2 s3;"
                             " chain a/C claimed 3 last 2@20 from 1, 2 of 200 B;");
-    apply_fails(fixture, going_on(complete(1, 19)), SR_API_OFFSITE_INVALID); /* backwards */
+    apply_fails(fixture, keeping_claim(complete(1, 19)), SR_API_BACKUP_INVALID); /* backwards */
     applied(fixture, complete(1, 30));
-    assert_offsite(fixture, "epoch 5: chain a/C claimed 3 last 3@30 from 1, 3 of 300 B;");
+    assert_catalog(fixture, "epoch 5: chain a/C claimed 3 last 3@30 from 1, 3 of 300 B;");
     applied(fixture, prune("a", 0, 0, 3));
-    assert_offsite(fixture, "epoch 6: chain a/C claimed 3 last 3@30 from 3, 2 of 200 B;");
+    assert_catalog(fixture, "epoch 6: chain a/C claimed 3 last 3@30 from 3, 2 of 200 B;");
     applied(fixture, prune("a", 0, 0, 2)); /* it was further already */
     applied(fixture, prune("a", 0, 0, 4));
-    assert_offsite(fixture, "epoch 7: chain a/C claimed 3 last 3@30 from 0, 0 of 0 B;");
-    applied(fixture, claim("a", CHANGES, 5, 2));
+    assert_catalog(fixture, "epoch 7: chain a/C claimed 3 last 3@30 from 0, 0 of 0 B;");
+    applied(fixture, claim("a", INCREMENTAL, 5, 2));
     applied(fixture, complete(2, 31));
-    assert_offsite(fixture, "epoch 9: chain a/C claimed 4 last 4@31 from 4, 1 of 100 B;");
+    assert_catalog(fixture, "epoch 9: chain a/C claimed 4 last 4@31 from 4, 1 of 100 B;");
 }
 
 /* A member that did not hear of the first proposes it again: with go_on the claim is still there,
@@ -285,37 +285,37 @@ static void a_completion_that_comes_twice_counts_once(void **state)
 {
     struct fixture *fixture = *state;
     char before[4096];
-    applied(fixture, init_offsite(3));
-    applied(fixture, claim("a", CHANGES, 5, 1));
-    applied(fixture, going_on(complete(1, 10)));
-    (void)snprintf(before, sizeof(before), "%s", offsite_text(fixture));
+    applied(fixture, init_backup(3));
+    applied(fixture, claim("a", INCREMENTAL, 5, 1));
+    applied(fixture, keeping_claim(complete(1, 10)));
+    (void)snprintf(before, sizeof(before), "%s", catalog_text(fixture));
     assert_non_null(strstr(before, "claim a/C 1 by 5 r1 s2; chain a/C claimed 2 last 1@10"));
-    applied(fixture, going_on(complete(1, 10)));
-    assert_offsite(fixture, before);
+    applied(fixture, keeping_claim(complete(1, 10)));
+    assert_catalog(fixture, before);
     applied(fixture, complete(1, 10));
-    assert_offsite(fixture, before);
+    assert_catalog(fixture, before);
 }
 
 static void a_shipment_is_checked(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__Command *bad = complete(1, 9);
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 1));
     bad->offsite->complete->archive_id.len--;
-    apply_fails(fixture, bad, SR_API_OFFSITE_INVALID);
+    apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     bad = complete(1, 9);
     bad->offsite->complete->manifest_sha256.len--;
-    apply_fails(fixture, bad, SR_API_OFFSITE_INVALID);
+    apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     bad = complete(1, 9);
     bad->offsite->complete->state_hash.len--;
-    apply_fails(fixture, bad, SR_API_OFFSITE_INVALID);
+    apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     bad = complete(1, 9);
     bad->offsite->complete->size = 0;
-    apply_fails(fixture, bad, SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, complete(1, 0), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, complete(2, 9), SR_API_OFFSITE_LOST);
-    assert_offsite(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
+    apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
+    apply_fails(fixture, complete(1, 0), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, complete(2, 9), SR_API_BACKUP_CLAIM_LOST);
+    assert_catalog(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
 }
 
 /* Members of a lower level would have another record. */
@@ -324,14 +324,14 @@ static void an_entry_is_dated_on_request(void **state)
     struct fixture *fixture = *state;
     Strongroom__OffsiteRecord *record = NULL;
     struct sr_err err = {0};
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     for (uint64_t number = 1; number <= 2; number++) {
         Strongroom__Command *command = complete(number, 9);
         command->offsite->complete->dates_entry = number == 2;
         applied(fixture, claim("a", FULL, 5, 1));
         applied(fixture, command);
     }
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(record->n_entry, 2);
     assert_int_equal(record->entry[0]->newest_change_ms, 0);
     assert_int_equal(record->entry[1]->newest_change_ms, 1900);
@@ -342,15 +342,15 @@ static void a_failure_is_noted_until_the_next_success(void **state)
 {
     struct fixture *fixture = *state;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 8];
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 1));
-    apply_fails(fixture, fail_claim(1, ""), SR_API_OFFSITE_INVALID);
+    apply_fails(fixture, fail_claim(1, ""), SR_API_BACKUP_INVALID);
     applied(fixture, fail_claim(1, "the bucket is not there"));
-    assert_offsite(fixture,
+    assert_catalog(fixture,
                    "epoch 3: chain a/F claimed 1 last 0@0 failed: the bucket is not there;");
     applied(fixture, claim("a", FULL, 5, 2));
     applied(fixture, complete(2, 9));
-    assert_offsite(fixture, "epoch 5: chain a/F claimed 2 last 2@9; entry a 2@9;");
+    assert_catalog(fixture, "epoch 5: chain a/F claimed 2 last 2@9; entry a 2@9;");
     /* One that is too long is cut, between two characters. */
     memset(reason, 'r', sizeof(reason));
     memcpy(reason + SR_BACKUP_REASON_BYTES_MAX - 1, "\xc3\xa9zz", 5);
@@ -358,7 +358,7 @@ static void a_failure_is_noted_until_the_next_success(void **state)
     applied(fixture, fail_claim(3, reason));
     Strongroom__OffsiteRecord *record = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(strlen(record->chain[0]->failure), SR_BACKUP_REASON_BYTES_MAX - 1);
     assert_int_equal(record->chain[0]->failed, 2);
     assert_int_equal(record->chain[0]->failed_ms, 3000);
@@ -379,50 +379,50 @@ static void ship(struct fixture *fixture, const char *target, int count, uint64_
 static void drills_are_noted(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     ship(fixture, "a", 2, 1);
-    apply_fails(fixture, proven("a", 3, 1, ""), SR_API_OFFSITE_NOT_FOUND);
-    apply_fails(fixture, proven("b", 1, 1, ""), SR_API_OFFSITE_NOT_FOUND);
-    apply_fails(fixture, proven("a", 1, 9, ""), SR_API_OFFSITE_NOT_FOUND); /* another archive */
+    apply_fails(fixture, proven("a", 3, 1, ""), SR_API_BACKUP_NOT_FOUND);
+    apply_fails(fixture, proven("b", 1, 1, ""), SR_API_BACKUP_NOT_FOUND);
+    apply_fails(fixture, proven("a", 1, 9, ""), SR_API_BACKUP_NOT_FOUND); /* another archive */
     applied(fixture, proven("a", 1, 1, ""));
     applied(fixture, proven("a", 2, 2, "the state hash differs"));
-    assert_offsite(fixture, "epoch 7: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
+    assert_catalog(fixture, "epoch 7: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
                             " entry a 2@20 not: the state hash differs;");
     applied(fixture, proven("a", 2, 2, "")); /* the next restore test was good */
-    assert_offsite(fixture, "epoch 8: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
+    assert_catalog(fixture, "epoch 8: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
                             " entry a 2@20 proven;");
 }
 
 static void the_last_proven_one_is_not_pruned(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     ship(fixture, "a", 3, 1);
     ship(fixture, "b", 1, 4);
     applied(fixture, proven("a", 1, 1, ""));
-    apply_fails(fixture, prune("a", 1, 2, 0), SR_API_OFFSITE_INVALID);
+    apply_fails(fixture, prune("a", 1, 2, 0), SR_API_BACKUP_INVALID);
     applied(fixture, proven("a", 2, 2, ""));
     applied(fixture, prune("a", 1, 7, 0));
     applied(fixture, prune("a", 1, 7, 0)); /* they are not there any more */
-    assert_offsite(fixture, "epoch 12: chain a/F claimed 3 last 3@30; chain b/F claimed 1 last"
+    assert_catalog(fixture, "epoch 12: chain a/F claimed 3 last 3@30; chain b/F claimed 1 last"
                             " 1@10; entry a 2@20 proven; entry a 3@30; entry b 1@10;");
     Strongroom__OffsiteRecord *record = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(sr_backup_newest(record, "a", false)->sequence, 3);
     assert_int_equal(sr_backup_newest(record, "a", true)->sequence, 2);
     assert_null(sr_backup_newest(record, "b", true));
     assert_null(sr_backup_entry(record, "a", 1));
     assert_int_equal(sr_backup_entry(record, "b", 1)->revision, 10);
     assert_int_equal(sr_backup_chain(record, "b", FULL)->last_sequence, 1);
-    assert_null(sr_backup_chain(record, "b", CHANGES));
+    assert_null(sr_backup_chain(record, "b", INCREMENTAL));
     assert_null(sr_backup_claim(record, "a", FULL));
     strongroom__offsite_record__free_unpacked(record, NULL);
 }
 
 static Strongroom__Command *place(uint64_t number, uint64_t id, uint64_t after)
 {
-    Strongroom__Command *command = offsite(STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE);
+    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE);
     command->offsite->place = commands_alloc(sizeof(*command->offsite->place));
     strongroom__offsite_place__init(command->offsite->place);
     command->offsite->place->number = number;
@@ -437,37 +437,37 @@ static void a_chain_begins_where_its_claimant_says(void **state)
     struct fixture *fixture = *state;
     Strongroom__OffsiteRecord *record = NULL;
     struct sr_err err = {0};
-    (void)applied(fixture, init_offsite(1));
+    (void)applied(fixture, init_backup(1));
     (void)applied(fixture, claim("far", FULL, 1, 11));
-    apply_fails(fixture, place(1, 0, 7), SR_API_OFFSITE_INVALID);
-    apply_fails(fixture, place(9, 5, 7), SR_API_OFFSITE_LOST);
+    apply_fails(fixture, place(1, 0, 7), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, place(9, 5, 7), SR_API_BACKUP_CLAIM_LOST);
     (void)applied(fixture, place(1, 5, 7));
-    fixture_ok(sr_store_backups(fixture->store, &record, &err), &err);
-    assert_int_equal(sr_backup_place(record, "far", FIXTURE_CLUSTER), 5);
+    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
+    assert_int_equal(sr_backup_prefix_id(record, "far", FIXTURE_CLUSTER), 5);
     assert_int_equal(sr_backup_claim(record, "far", FULL)->sequence, 8);
     strongroom__offsite_record__free_unpacked(record, NULL);
     (void)applied(fixture, complete(1, 3));
     (void)applied(fixture, claim("far", FULL, 1, 12));
-    apply_fails(fixture, place(2, 6, 0), SR_API_OFFSITE_INVALID);
+    apply_fails(fixture, place(2, 6, 0), SR_API_BACKUP_INVALID);
 }
 
 static void the_numbers_of_a_forgotten_target_never_come_back(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     ship(fixture, "a", 3, 1);
-    apply_fails(fixture, forget("b"), SR_API_OFFSITE_NOT_FOUND);
-    applied(fixture, claim("a", CHANGES, 5, 1));
-    applied(fixture, forget("a"));
-    assert_offsite(fixture, "epoch 9:");
+    apply_fails(fixture, remove_target("b"), SR_API_BACKUP_NOT_FOUND);
+    applied(fixture, claim("a", INCREMENTAL, 5, 1));
+    applied(fixture, remove_target("a"));
+    assert_catalog(fixture, "epoch 9:");
     applied(fixture, claim("a", FULL, 5, 1));
-    assert_offsite(fixture, "epoch 10: claim a/F 5 by 5 r0 s4; chain a/F claimed 4 last 0@0;");
+    assert_catalog(fixture, "epoch 10: claim a/F 5 by 5 r0 s4; chain a/F claimed 4 last 0@0;");
 }
 
 static void the_catalogue_is_bounded(void **state)
 {
     struct fixture *fixture = *state;
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     for (uint64_t i = 1; i <= SR_BACKUP_ENTRIES_MAX; i++) {
         applied(fixture, claim("a", FULL, 5, i));
         if (i == SR_BACKUP_ENTRIES_MAX) {
@@ -476,13 +476,13 @@ static void the_catalogue_is_bounded(void **state)
         applied(fixture, complete(i, 10));
         commands_reset();
     }
-    apply_fails(fixture, claim("a", FULL, 5, 9999), SR_API_OFFSITE_FULL);
-    apply_fails(fixture, complete(SR_BACKUP_ENTRIES_MAX + 1, 10), SR_API_OFFSITE_FULL);
+    apply_fails(fixture, claim("a", FULL, 5, 9999), SR_API_BACKUP_CATALOG_FULL);
+    apply_fails(fixture, complete(SR_BACKUP_ENTRIES_MAX + 1, 10), SR_API_BACKUP_CATALOG_FULL);
     applied(fixture, prune("a", 5, 0, 0));
     applied(fixture, complete(SR_BACKUP_ENTRIES_MAX + 1, 10));
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    apply_fails(fixture, claim("a", FULL, 5, 9999), SR_API_OFFSITE_FULL);
+    apply_fails(fixture, claim("a", FULL, 5, 9999), SR_API_BACKUP_CATALOG_FULL);
 }
 
 /* ---- Disk, hash, other nodes ---- */
@@ -490,23 +490,23 @@ static void the_catalogue_is_bounded(void **state)
 static void the_record_survives(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     fixture_flush(fixture);
     applied(fixture, claim("a", FULL, 5, 1));
     assert_true(sr_store_freeze(fixture->store, true));
     applied(fixture, complete(1, 9)); /* in the next table: not to be flushed with this one */
     fixture_ok(sr_store_flush(fixture->store, &err), &err);
     fixture_reopen(fixture);
-    assert_offsite(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
+    assert_catalog(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
     applied(fixture, complete(1, 9));
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    assert_offsite(fixture, "epoch 3: chain a/F claimed 1 last 1@9; entry a 1@9;");
-    fixture_ok(sr_store_archive_secret(fixture->store, &secret, &err), &err);
+    assert_catalog(fixture, "epoch 3: chain a/F claimed 1 last 1@9; entry a 1@9;");
+    fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     assert_int_equal(secret->kek[0], 3);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
 }
 
 static void hash_with(const Strongroom__Command *first, const Strongroom__Command *second,
@@ -532,10 +532,10 @@ static void the_state_hash_covers_record_and_secret(void **state)
     uint8_t again[32];
     uint8_t other_secret[32];
     uint8_t other_claim[32];
-    hash_with(init_offsite(3), claim("a", FULL, 5, 1), one);
-    hash_with(init_offsite(3), claim("a", FULL, 5, 1), again);
-    hash_with(init_offsite(4), claim("a", FULL, 5, 1), other_secret);
-    hash_with(init_offsite(3), claim("a", FULL, 5, 2), other_claim);
+    hash_with(init_backup(3), claim("a", FULL, 5, 1), one);
+    hash_with(init_backup(3), claim("a", FULL, 5, 1), again);
+    hash_with(init_backup(4), claim("a", FULL, 5, 1), other_secret);
+    hash_with(init_backup(3), claim("a", FULL, 5, 2), other_claim);
     assert_memory_equal(one, again, 32);
     assert_memory_not_equal(one, other_secret, 32);
     assert_memory_not_equal(one, other_claim, 32);
@@ -554,8 +554,8 @@ static void check_same_state(struct fixture *a, struct fixture *b)
     sr_store_state_hash(b->store, hash_b, &revision, &index_b);
     assert_int_equal(index_a, index_b);
     assert_memory_equal(hash_a, hash_b, 32);
-    (void)snprintf(text, sizeof(text), "%s", offsite_text(a));
-    assert_string_equal(text, offsite_text(b));
+    (void)snprintf(text, sizeof(text), "%s", catalog_text(a));
+    assert_string_equal(text, catalog_text(b));
 }
 
 /* Puts among them; one node never flushes, the other flushes and starts again as it goes. */
@@ -569,7 +569,7 @@ static void two_nodes_come_to_the_same(void **state)
     fixture_open(&other);
     for (int i = 0; i < 1500; i++) {
         Strongroom__Command *command =
-            below(&seed, 4) == 0 ? random_command(&seed, 1 + i) : random_offsite(&seed, 1 + i);
+            below(&seed, 4) == 0 ? random_command(&seed, 1 + i) : random_backup(&seed, 1 + i);
         struct sr_buf batch = {0};
         struct sr_err err = {0};
         batch_add(&batch, command);
@@ -588,7 +588,7 @@ static void two_nodes_come_to_the_same(void **state)
     }
     check_same_state(fixture, &other);
     assert_true(good > 100);
-    assert_true(sr_store_backups_epoch(fixture->store) > 100);
+    assert_true(sr_store_catalog_epoch(fixture->store) > 100);
     fixture_close(&other);
 }
 
@@ -625,7 +625,7 @@ static struct sr_snapshot_reader *reader_of(struct fixture *fixture, bool bare)
 {
     struct sr_snapshot_reader *reader = NULL;
     struct sr_err err = {0};
-    fixture_ok(bare ? sr_snapshot_reader_open_bare(fixture->store, FIXTURE_CLUSTER, &reader, &err)
+    fixture_ok(bare ? sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err)
                     : sr_snapshot_reader_open(fixture->store, &reader, &err),
                &err);
     return reader;
@@ -654,22 +654,22 @@ static void snapshots_carry_it(void **state)
 {
     struct fixture *fixture = *state;
     struct fixture target;
-    struct sr_archive_secret *secret = NULL;
+    struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     configure(fixture);
     applied(fixture, put_text("k", "v"));
     fixture_flush(fixture);
     assert_int_equal(features_of(reader_of(fixture, false)), 0); /* as an old node knows it */
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     ship(fixture, "a", 2, 1);
     fixture_flush(fixture);
     assert_int_equal(features_of(reader_of(fixture, false)), 1);
     fixture_init(&target);
     (void)stage(reader_of(fixture, false), &target, NULL);
     check_same_state(fixture, &target);
-    fixture_ok(sr_store_archive_secret(target.store, &secret, &err), &err);
+    fixture_ok(sr_store_backup_secret(target.store, &secret, &err), &err);
     assert_int_equal(secret->kek[0], 3);
-    sr_archive_secret_free(secret);
+    sr_backup_secret_free(secret);
     /* And the other way on, from what was staged. */
     applied(fixture, claim("a", FULL, 5, 3));
     applied(&target, claim("a", FULL, 5, 3));
@@ -685,7 +685,7 @@ static void a_snapshot_with_another_secret_is_refused(void **state)
     struct sr_snapshot_chunk chunk;
     struct sr_err err = {0};
     configure(fixture);
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     fixture_flush(fixture);
     fixture_init(&target);
     struct sr_snapshot_writer_options options = {.dir = target.dir,
@@ -726,7 +726,7 @@ static void what_leaves_the_cluster_has_nothing_of_it(void **state)
     struct sr_err err = {0};
     configure(fixture);
     applied(fixture, put_text("k", "v"));
-    applied(fixture, init_offsite(0xa7));
+    applied(fixture, init_backup(0xa7));
     ship(fixture, "a", 2, 1);
     fixture_flush(fixture);
     assert_int_equal(features_of(reader_of(fixture, true)), 0);
@@ -741,11 +741,11 @@ static void what_leaves_the_cluster_has_nothing_of_it(void **state)
                                                       .configuration = sr_bytes_of("one alone")};
         fixture_init(&target);
         (void)stage(reader_of(fixture, bare == 1), &target, &new_cluster);
-        assert_offsite(&target, "epoch 0:");
+        assert_catalog(&target, "epoch 0:");
         assert_string_equal(pair_of(&target, "k"), "k=v 2/2/1");
-        applied(&target, init_offsite(5));
+        applied(&target, init_backup(5));
         applied(&target, claim("a", FULL, 5, 1));
-        assert_offsite(&target, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
+        assert_catalog(&target, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
         fixture_close(&target);
     }
 }
@@ -758,11 +758,11 @@ static void a_lower_level_refuses_rather_than_skips(void **state)
     struct sr_buf batch = {0};
     struct sr_err err = {0};
     sr_store_close(fixture->store);
-    fixture->options.feature_level = SR_FEATURE_LEVEL_OFFSITE - 1;
+    fixture->options.feature_level = SR_FEATURE_LEVEL_BACKUP - 1;
     fixture_open(fixture);
     applied(fixture, init_voters(3));
     applied(fixture, put_text("a", "1"));
-    batch_add(&batch, init_offsite(3));
+    batch_add(&batch, init_backup(3));
     assert_int_equal(apply_batch(fixture, &batch, &err), SR_FORMAT);
     assert_non_null(strstr(err.text, "feature level 3"));
     assert_int_equal(sr_store_failure(fixture->store, &err), SR_FORMAT);
@@ -778,7 +778,7 @@ static void a_date_needs_its_level(void **state)
     sr_store_close(fixture->store);
     fixture->options.feature_level = SR_FEATURE_LEVEL_TRUST;
     fixture_open(fixture);
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 1));
     command->offsite->complete->dates_entry = true;
     batch_add(&batch, command);
@@ -796,7 +796,7 @@ static void a_change_of_a_newer_version_is_not_half_understood(void **state)
         .tag = 99, .wire_type = PROTOBUF_C_WIRE_TYPE_VARINT, .len = 1, .data = value};
     struct sr_buf batch = {0};
     struct sr_err err = {0};
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     command->offsite->claim->base.n_unknown_fields = 1;
     command->offsite->claim->base.unknown_fields = &unknown;
     batch_add(&batch, command);
@@ -810,7 +810,7 @@ static void a_change_that_says_nothing_has_no_effect(void **state)
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
     struct sr_err err = {0};
-    batch_add(&batch, offsite(STRONGROOM__OFFSITE_CHANGE__CHANGE__NOT_SET));
+    batch_add(&batch, backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE__NOT_SET));
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
     assert_int_equal(outcomes.count, 0);
     sr_buf_close(&batch);
@@ -821,7 +821,7 @@ static void alarms_do_not_stop_it(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(1));
-    applied(fixture, init_offsite(3));
+    applied(fixture, init_backup(3));
     applied(fixture, raise_alarm(1, 2));
     apply_fails(fixture, put_text("k", "v"), SR_API_CORRUPT);
     applied(fixture, claim("a", FULL, 5, 1));

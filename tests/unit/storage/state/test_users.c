@@ -405,9 +405,9 @@ static void backups_have_users_but_no_sessions(void **state)
     fixture_flush(fixture);
     fixture_ok(sr_snapshot_reader_open(fixture->store, &reader, &err), &err);
     assert_true(first_chunk_has(reader, hash));
-    fixture_ok(sr_snapshot_reader_open_bare(fixture->store, FIXTURE_CLUSTER, &reader, &err), &err);
+    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err), &err);
     assert_false(first_chunk_has(reader, hash));
-    fixture_ok(sr_snapshot_reader_open_bare(fixture->store, FIXTURE_CLUSTER, &reader, &err), &err);
+    fixture_ok(sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err), &err);
     assert_true(first_chunk_has(reader, sr_bytes_of("anna")));
 }
 

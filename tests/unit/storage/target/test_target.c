@@ -338,7 +338,7 @@ static void test_refusals(void **state)
     (void)state;
     REFUSED(SR_INVALID, "s3://BUCKET/PREFIX", .url = "ftp://x/y");
     REFUSED(SR_INVALID, "absolute", .url = "file://x/y");
-    REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp", .lock = SR_TARGET_LOCK_COMPLIANCE);
+    REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp", .object_lock_mode = SR_TARGET_LOCK_COMPLIANCE);
     REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp", .endpoint = "https://x");
     REFUSED(SR_INVALID, "name of a bucket", .url = "s3:///a");
     REFUSED(SR_INVALID, "name of a bucket", .url = "s3://../a");
@@ -368,8 +368,8 @@ static void test_refusals(void **state)
             .credentials_file = "x", .credentials_command = "y");
     REFUSED(SR_INVALID, "no credentials", .url = "s3://bucket", .proxy = "http://u:p@h:1");
     REFUSED(SR_INVALID, "part_bytes", .url = "s3://bucket", .part_bytes = 1000);
-    REFUSED(SR_INVALID, "parts_parallel", .url = "s3://bucket", .parts_parallel = 9);
-    REFUSED(SR_INVALID, "attempts", .url = "s3://bucket", .attempts = 101);
+    REFUSED(SR_INVALID, "parts_parallel", .url = "s3://bucket", .upload_concurrency = 9);
+    REFUSED(SR_INVALID, "attempts", .url = "s3://bucket", .max_attempts = 101);
 }
 
 /* What Ceph, Swift and others have, and Amazon has not. */
@@ -419,15 +419,15 @@ static void test_residency(void **state)
     struct sr_target *good = NULL;
     (void)state;
     REFUSED(SR_REFUSED, "us-east-1", .url = "s3://bucket", .region = "us-east-1",
-            .regions_allowed = allowed, .regions_allowed_count = 2);
-    REFUSED(SR_REFUSED, "not the region", .url = "s3://bucket", .regions_allowed = allowed,
-            .regions_allowed_count = 2);
-    REFUSED(SR_REFUSED, "not the region", .url = "file:///tmp", .regions_allowed = allowed,
-            .regions_allowed_count = 2);
+            .allowed_regions = allowed, .allowed_regions_count = 2);
+    REFUSED(SR_REFUSED, "not the region", .url = "s3://bucket", .allowed_regions = allowed,
+            .allowed_regions_count = 2);
+    REFUSED(SR_REFUSED, "not the region", .url = "file:///tmp", .allowed_regions = allowed,
+            .allowed_regions_count = 2);
     const struct sr_target_config config = {.url = "s3://bucket/a/b/",
                                             .region = "eu-central-1",
-                                            .regions_allowed = allowed,
-                                            .regions_allowed_count = 2};
+                                            .allowed_regions = allowed,
+                                            .allowed_regions_count = 2};
     assert_int_equal(sr_target_open(&config, &good, &err), SR_OK);
     assert_string_equal(sr_target_title(good), "s3://bucket/a/b");
     assert_string_equal(sr_target_region(good), "eu-central-1");
