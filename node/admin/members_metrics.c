@@ -27,9 +27,9 @@ static const struct sr_family sender_families[] = {
 
 static const struct sr_family receiver_families[] = {
     RECEIVER(GAUGE, receiving, "image_fetching", "Whether this node is fetching an image."),
-    RECEIVER(GAUGE, image_bytes, "image_fetched_bytes",
+    RECEIVER(GAUGE, progress_bytes, "image_fetched_bytes",
              "Bytes that are here of the image that this node is fetching."),
-    RECEIVER(GAUGE, image_total, "image_total_bytes",
+    RECEIVER(GAUGE, size_bytes, "image_total_bytes",
              "About how many bytes that image has; 0: it fetches none."),
     RECEIVER(COUNTER, received_bytes, "image_received_bytes_total", "Bytes of images fetched."),
     RECEIVER(COUNTER, snapshots_received, "images_received_total", "Images fetched and verified."),
@@ -52,9 +52,9 @@ static long long value_of(const struct sr_admin_members *view,
     case LAG:
         return sr_member_lag(view->progress, view->progress_count, progress);
     case SNAPSHOT_BYTES:
-        return (long long)progress->image_bytes;
+        return (long long)progress->snapshot_bytes;
     default:
-        return (long long)progress->image_total;
+        return (long long)progress->snapshot_total;
     }
 }
 

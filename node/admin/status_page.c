@@ -32,13 +32,13 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
     } else {
         sr_json_integer(json, "lag_entries", lag);
     }
-    if (progress->image_total == 0) {
+    if (progress->snapshot_total == 0) {
         sr_json_null(json, "image");
         return;
     }
     sr_json_begin(json, "image", '{');
-    sr_json_number(json, "bytes", progress->image_bytes);
-    sr_json_number(json, "total_bytes", progress->image_total);
+    sr_json_number(json, "bytes", progress->snapshot_bytes);
+    sr_json_number(json, "total_bytes", progress->snapshot_total);
     sr_json_end(json, '}');
 }
 
@@ -103,8 +103,8 @@ static void put_fetching(struct sr_json *json, const struct sr_admin_options *no
         return;
     }
     sr_json_begin(json, "fetching_image", '{');
-    sr_json_integer(json, "bytes", (int64_t)sr_gauge_read(&receiver->image_bytes));
-    sr_json_integer(json, "total_bytes", (int64_t)sr_gauge_read(&receiver->image_total));
+    sr_json_integer(json, "bytes", (int64_t)sr_gauge_read(&receiver->progress_bytes));
+    sr_json_integer(json, "total_bytes", (int64_t)sr_gauge_read(&receiver->size_bytes));
     sr_json_end(json, '}');
 }
 

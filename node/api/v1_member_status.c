@@ -118,8 +118,8 @@ static void add_progress(struct view *view, const struct sr_service *service,
             member->match_index = one->match_index;
             int64_t lag = sr_member_lag(progress, count, one);
             member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;
-            member->image_bytes = one->image_bytes;
-            member->image_total_bytes = one->image_total;
+            member->image_bytes = one->snapshot_bytes;
+            member->image_total_bytes = one->snapshot_total;
         } else if (count == 0) { /* the record is all that is known */
             member->role = member->wanted;
         }

@@ -187,7 +187,7 @@ struct sr_core_env sr_consensus_env(struct sr_consensus *consensus)
         .apply = env_apply,
         .apply_backlog = env_apply_backlog,
         .durable_index = env_durable_index,
-        .image_needed = env_snapshot_needed,
+        .snapshot_needed = env_snapshot_needed,
         .answer = env_answer,
         .proposal_done = env_proposal_done,
         .read_done = env_read_done,

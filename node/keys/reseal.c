@@ -135,7 +135,7 @@ static int copy_snapshot(struct sr_reseal *reseal, const struct sr_store_options
         .map_bytes = store->map_bytes,
         .disk_reserve_bytes = store->disk_reserve_bytes,
         .staged_bytes_max = TRANSACTION_BYTES,
-        .pace = pace,
+        .throttle = pace,
         .arg = &copying,
     };
     uint64_t least = bytes / COPY_SECONDS_MAX;
@@ -314,7 +314,7 @@ static int compare(struct sr_reseal *reseal, struct sr_err *err)
                             indexes[0]);
 }
 
-int sr_reseal_adopt(struct sr_reseal *reseal, struct sr_err *err)
+int sr_reencrypt_install(struct sr_reseal *reseal, struct sr_err *err)
 {
     char path[PATH_BYTES];
     path_of(reseal, "/state", path);

@@ -39,6 +39,6 @@ int sr_reseal_follow(struct sr_reseal *reseal, struct sr_err *err);
 int sr_reseal_discard(struct sr_reseal *reseal, struct sr_err *err);
 /* After consensus has stopped: apply the rest, and exchange the directories. From then on the store
  * can only be closed. SR_CORRUPT: the copy differs, and the state stays. */
-int sr_reseal_adopt(struct sr_reseal *reseal, struct sr_err *err);
+int sr_reencrypt_install(struct sr_reseal *reseal, struct sr_err *err);
 
 #endif

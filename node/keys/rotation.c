@@ -18,7 +18,7 @@
 #define PAUSE_MS_MAX (60 * MINUTE_MS)
 
 /* It outlives the start that follows it. Otherwise the node would start anew again and again. */
-static struct sr_err adoption_failure;
+static struct sr_err install_failure;
 
 int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err)
 {
@@ -186,8 +186,8 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     pthread_mutex_init(&rotation->changing, NULL);
     pthread_mutex_init(&rotation->mutex, NULL);
     sr_rotation_configure(rotation, config);
-    rotation->obstacles[SR_DATA_KEY] = adoption_failure;
-    adoption_failure = (struct sr_err){0};
+    rotation->obstacles[SR_DATA_KEY] = install_failure;
+    install_failure = (struct sr_err){0};
     sr_uses_load(rotation);
     sr_check(sr_thread_start(&rotation->thread, rotation_main, rotation) == 0);
     pthread_setname_np(rotation->thread, "sr-keys");
@@ -219,12 +219,12 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
         save_uses(rotation);
     }
     if (is_healthy && rotation->is_resealed) {
-        if (sr_reseal_adopt(&rotation->reseal, &err) == SR_OK) {
+        if (sr_reencrypt_install(&rotation->reseal, &err) == SR_OK) {
             sr_log(SR_LOG_INFO, "keys", "the resealed state is in place", "");
         } else {
             sr_log(SR_LOG_ERROR, "keys", "the resealed state is not taken", "reason=\"%s\"",
                    err.text);
-            adoption_failure = err;
+            install_failure = err;
         }
     }
     sr_store_close(rotation->reseal.copy);

@@ -54,8 +54,8 @@ struct sr_snapshot_receiver_options {
 
 struct sr_snapshot_receiver_metrics {
     struct sr_gauge receiving;   /* 1 while one is being fetched */
-    struct sr_gauge image_bytes; /* how much of it is here */
-    struct sr_gauge image_total; /* its size, about; 0: none */
+    struct sr_gauge progress_bytes; /* how much of it is here */
+    struct sr_gauge size_bytes; /* its size, about; 0: none */
     struct sr_counter received_bytes;
     struct sr_counter snapshots_received; /* whole and verified */
     struct sr_counter failures;           /* attempts that ended before that */

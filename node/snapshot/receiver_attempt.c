@@ -128,8 +128,8 @@ static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kin
 static void show(struct attempt *attempt)
 {
     struct sr_snapshot_receiver_metrics *metrics = &attempt->receiver->metrics;
-    sr_gauge_set(&metrics->image_bytes, (int64_t)attempt->bytes);
-    sr_gauge_set(&metrics->image_total, (int64_t)attempt->total);
+    sr_gauge_set(&metrics->progress_bytes, (int64_t)attempt->bytes);
+    sr_gauge_set(&metrics->size_bytes, (int64_t)attempt->total);
     uint64_t now_ns = sr_clock_monotonic_ns();
     if (now_ns - attempt->logged_ns >= LOG_EVERY_NS) {
         attempt->logged_ns = now_ns;
@@ -229,7 +229,7 @@ static int look_for_all(struct attempt *attempt, bool *ret_all, struct sr_err *e
 {
     uint64_t index = 0;
     struct sr_snapshot_position position;
-    *ret_all = sr_snapshot_writer_has_all(attempt->writer, &index);
+    *ret_all = sr_snapshot_writer_is_complete(attempt->writer, &index);
     attempt->index = index;
     if (*ret_all && index <= sr_store_applied_index(attempt->receiver->options.store)) {
         *ret_all = false;
@@ -285,7 +285,7 @@ int sr_snapshot_receiver_attempt(struct sr_snapshot_receiver *receiver, uint64_t
         (void)receiver->options.discard(receiver->options.arg, NULL);
     }
     sr_gauge_set(&receiver->metrics.receiving, 0);
-    sr_gauge_set(&receiver->metrics.image_total, 0);
-    sr_gauge_set(&receiver->metrics.image_bytes, 0);
+    sr_gauge_set(&receiver->metrics.size_bytes, 0);
+    sr_gauge_set(&receiver->metrics.progress_bytes, 0);
     return status;
 }

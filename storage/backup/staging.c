@@ -320,7 +320,7 @@ static int make_whole(struct sr_staged *staged, struct sr_err *err)
         staged->pinned = status == SR_OK;
     }
     if (status == SR_OK) {
-        status = sr_snapshot_writer_enter(writer, &header, err);
+        status = sr_snapshot_writer_set_state(writer, &header, err);
     }
     if (status == SR_OK) {
         status = sr_snapshot_writer_flush(writer, true, err);

@@ -70,7 +70,7 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     if (header->mod_revision != staged->state.revision) {
         status = begin_revision(staged, header->mod_revision, err);
     }
-    if (status == SR_OK && sr_snapshot_writer_is_changed_twice(staged->writer, version)) {
+    if (status == SR_OK && sr_snapshot_writer_is_duplicate(staged->writer, version)) {
         status = sr_err_set(err, SR_CORRUPT, "revision %lld changes a name twice",
                             (long long)header->mod_revision);
     }

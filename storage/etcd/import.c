@@ -210,7 +210,7 @@ static int stage_leases(struct importing *importing, struct sr_err *err)
 {
     size_t count = importing->leases.size / sizeof(struct sr_lease);
     int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < count; i += SR_SNAPSHOT_LEASES_A_CHUNK) {
+    for (size_t i = 0; status == SR_OK && i < count; i += SR_SNAPSHOT_LEASES_PER_CHUNK) {
         sr_buf_append_u8(&importing->chunk, SR_SNAPSHOT_LEASES);
         sr_snapshot_leases_pack(&importing->leases, i, &importing->chunk);
         status = stage_chunk(importing, err);

@@ -146,7 +146,7 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
     case STEP_LEASES:
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_LEASES);
         sr_snapshot_leases_pack(&reader->leases, reader->lease, &reader->chunk);
-        reader->lease += SR_SNAPSHOT_LEASES_A_CHUNK;
+        reader->lease += SR_SNAPSHOT_LEASES_PER_CHUNK;
         return SR_OK;
     case STEP_MARKER:
         sr_time_marker_pack(&reader->markers[reader->marker], &reader->chunk);
@@ -165,7 +165,7 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
 }
 
 /* Decide what the next chunk is. */
-static void turn(struct sr_incremental_reader *reader, const struct sr_snapshot_position *position)
+static void advance_step(struct sr_incremental_reader *reader, const struct sr_snapshot_position *position)
 {
     switch (reader->step) {
     case STEP_HEADER:
@@ -207,12 +207,12 @@ static int fill_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_p
         if (status != SR_OK || reader->chunk.size > 1) {
             return status;
         }
-        turn(reader, after);
+        advance_step(reader, after);
     }
 }
 
 /* If the disk or the authentication fails, the whole store has failed. */
-static int failed(struct sr_incremental_reader *reader, struct sr_err *local, struct sr_err *err)
+static int report_failure(struct sr_incremental_reader *reader, struct sr_err *local, struct sr_err *err)
 {
     if (err != NULL) {
         *err = *local;
@@ -237,14 +237,14 @@ int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_s
     }
     if (status != SR_OK) {
         (void)sr_err_prefix(&local, "read changes: chunk %llu", (unsigned long long)after.chunk);
-        return failed(reader, &local, err);
+        return report_failure(reader, &local, err);
     }
     memcpy(ret->content, after.content, sizeof(ret->content));
     ret->number = after.chunk;
     after.chunk++;
     after.bytes += ret->data.size;
     reader->position = after;
-    turn(reader, &after);
+    advance_step(reader, &after);
     ret->last = reader->step == STEP_END;
     return SR_OK;
 }

@@ -20,13 +20,13 @@
  * last event that it has looked at. */
 static bool is_complete_after(const struct sr_compaction *compaction, int64_t since)
 {
-    int64_t looked_at = compaction->cursor_rev - (compaction->cursor_sub == 0);
+    int64_t last_processed = compaction->cursor_rev - (compaction->cursor_sub == 0);
 
-    return compaction->target - 1 <= since || looked_at <= since;
+    return compaction->target - 1 <= since || last_processed <= since;
 }
 
 /* What is pruned cannot be had. A restore then says that entries are missing. */
-static int take_audit(struct sr_incremental_reader *reader, struct sr_view *view, struct sr_err *err)
+static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view, struct sr_err *err)
 {
     const struct sr_audit_span *log = &reader->audit_log;
     int status = sr_audit_span_load(&view->decryptor, view->txn, &reader->audit_log, err);
@@ -43,7 +43,7 @@ static int take_audit(struct sr_incremental_reader *reader, struct sr_view *view
                            : status;
 }
 
-static int take_point(struct sr_incremental_reader *reader, struct sr_view *view, int64_t until_max,
+static int load_state(struct sr_incremental_reader *reader, struct sr_view *view, int64_t until_max,
                       struct sr_err *err)
 {
     struct sr_incremental_info *info = &reader->info;
@@ -54,7 +54,7 @@ static int take_point(struct sr_incremental_reader *reader, struct sr_view *view
         sr_state_read(&view->decryptor, view->txn, &state, &compaction, &indexed, NULL, err);
 
     if (status == SR_OK) {
-        status = take_audit(reader, view, err);
+        status = load_audit(reader, view, err);
     }
     if (status != SR_OK) {
         return status;
@@ -111,12 +111,12 @@ static void select_markers(struct sr_incremental_reader *reader, const struct sr
 
 /* Whether every member supports feature level @level. Without a cluster record only this node reads
  * the stream. */
-static bool acts_at(struct sr_store *store, unsigned level)
+static bool has_feature_level(struct sr_store *store, unsigned level)
 {
     struct sr_part *cluster = sr_part_published(store, SR_PART_CLUSTER);
-    bool does = cluster == NULL || cluster->facts[SR_CLUSTER_LEVEL] >= level;
+    bool supported = cluster == NULL || cluster->facts[SR_CLUSTER_LEVEL] >= level;
     sr_part_unref(cluster);
-    return does;
+    return supported;
 }
 
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
@@ -138,10 +138,10 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
         status = sr_view_open(store, &view, err);
     }
     if (status == SR_OK) {
-        status = take_point(reader, view, bounds.until_max, err);
+        status = load_state(reader, view, bounds.until_max, err);
     }
     if (status == SR_OK) {
-        reader->has_since = acts_at(store, SR_FEATURE_LEVEL_TRUST);
+        reader->has_since = has_feature_level(store, SR_FEATURE_LEVEL_TRUST);
         status =
             sr_snapshot_requests_find(store, view, info->since + !reader->has_since, info->until,
                                       &reader->position.request, &reader->request_end, err);

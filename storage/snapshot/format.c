@@ -142,7 +142,7 @@ static int check_start(struct sr_reader *reader, uint32_t *ret_features, struct 
     return SR_OK;
 }
 
-static bool is_possible(const struct sr_snapshot_header *header)
+static bool is_valid(const struct sr_snapshot_header *header)
 {
     const struct sr_state *state = &header->state;
 
@@ -202,7 +202,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
         state->subjects.rows = sr_read_u32(&reader);
         reader.failed |= state->subjects.epoch == 0;
     }
-    if (status != SR_OK || reader.failed || sr_reader_left(&reader) > 0 || !is_possible(&header)) {
+    if (status != SR_OK || reader.failed || sr_reader_left(&reader) > 0 || !is_valid(&header)) {
         return sr_err_set(err, SR_CORRUPT, "impossible header");
     }
     *ret = header;

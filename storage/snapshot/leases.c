@@ -25,7 +25,7 @@ int sr_snapshot_leases_read(struct sr_view *view, uint64_t granted, struct sr_bu
 void sr_snapshot_leases_pack(const struct sr_buf *leases, size_t first, struct sr_buf *chunk)
 {
     size_t count = leases->size / sizeof(struct sr_lease);
-    for (size_t i = first; i < count && i < first + SR_SNAPSHOT_LEASES_A_CHUNK; i++) {
+    for (size_t i = first; i < count && i < first + SR_SNAPSHOT_LEASES_PER_CHUNK; i++) {
         struct sr_lease lease;
         memcpy(&lease, leases->data + i * sizeof(lease), sizeof(lease));
         sr_buf_append_u64(chunk, lease.number);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Leases in a snapshot or a stream of changes. A snapshot has them right behind its header, always
- * SR_SNAPSHOT_LEASES_A_CHUNK in a chunk. So the number of a chunk tells which ones it has. Inside
+ * SR_SNAPSHOT_LEASES_PER_CHUNK in a chunk. So the number of a chunk tells which ones it has. Inside
  * storage/ only.
  *
  *   'L' leases  number u64, id u64, TTL u64, revision of the grant u64; ascending by number
@@ -12,12 +12,12 @@
 #include "storage/mvcc/leases.h"
 #include "storage/mvcc/store_internal.h"
 
-#define SR_SNAPSHOT_LEASES_A_CHUNK 32768
+#define SR_SNAPSHOT_LEASES_PER_CHUNK 32768
 
 /* How many chunks have leases, if there are @count. */
 static inline uint64_t sr_snapshot_lease_chunks(uint64_t count)
 {
-    return (count + SR_SNAPSHOT_LEASES_A_CHUNK - 1) / SR_SNAPSHOT_LEASES_A_CHUNK;
+    return (count + SR_SNAPSHOT_LEASES_PER_CHUNK - 1) / SR_SNAPSHOT_LEASES_PER_CHUNK;
 }
 
 /* Append all leases that @view sees in LMDB to @out, as struct sr_lease. @granted: how many there

@@ -26,7 +26,7 @@ int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err
 }
 
 int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT_HASH_BYTES],
-                       sr_snapshot_pace *pace, void *arg, struct sr_err *err)
+                       sr_snapshot_throttle_fn *throttle, void *arg, struct sr_err *err)
 {
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
@@ -34,7 +34,7 @@ int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT
 
     while (status == SR_OK) {
         status = sr_snapshot_reader_next(reader, &chunk, err);
-        if (status == SR_OK && pace != NULL && !pace(arg, chunk.data.size)) {
+        if (status == SR_OK && throttle != NULL && !throttle(arg, chunk.data.size)) {
             status = sr_err_set(err, SR_CLOSED, "it was stopped");
         }
     }

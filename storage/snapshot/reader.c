@@ -209,7 +209,7 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
     }
     if (after->chunk <= sr_snapshot_lease_chunks(reader->leases.size / sizeof(struct sr_lease))) {
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_LEASES);
-        sr_snapshot_leases_pack(&reader->leases, (after->chunk - 1) * SR_SNAPSHOT_LEASES_A_CHUNK,
+        sr_snapshot_leases_pack(&reader->leases, (after->chunk - 1) * SR_SNAPSHOT_LEASES_PER_CHUNK,
                                 &reader->chunk);
         return check_pin(reader, err);
     }
@@ -232,7 +232,7 @@ static int fill_chunk(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
 }
 
 /* If the disk or the authentication fails, the whole store has failed. */
-static int failed(struct sr_snapshot_reader *reader, struct sr_err *local, struct sr_err *err)
+static int report_failure(struct sr_snapshot_reader *reader, struct sr_err *local, struct sr_err *err)
 {
     if (err != NULL) {
         *err = *local;
@@ -260,7 +260,7 @@ int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapsho
     }
     if (status != SR_OK) {
         (void)sr_err_prefix(&local, "read an image: chunk %llu", (unsigned long long)after.chunk);
-        return failed(reader, &local, err);
+        return report_failure(reader, &local, err);
     }
     memcpy(ret->content, after.content, sizeof(ret->content));
     memcpy(after.id, reader->info.id, sizeof(after.id));

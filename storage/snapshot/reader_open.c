@@ -45,7 +45,7 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
     struct parts parts = {0};
     int status = read_parts(reader, view, &parts, err);
     if (status == SR_OK) {
-        status = sr_snapshot_requests_kept(reader->store, view, &reader->state.requests,
+        status = sr_snapshot_requests_retained(reader->store, view, &reader->state.requests,
                                            &reader->request_first, &reader->request_count, err);
     }
     if (status == SR_OK) {
@@ -72,7 +72,7 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
 }
 
 /* The progress of compaction is stored beside the state. */
-static int take_point(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
+static int load_state(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
 {
     struct sr_compaction compaction;
     int64_t indexed;
@@ -115,7 +115,7 @@ static int reader_open(struct sr_store *store, uint64_t cluster_id, bool is_back
         status = sr_view_open(store, &view, err);
     }
     if (status == SR_OK) {
-        status = take_point(reader, view, err);
+        status = load_state(reader, view, err);
     }
     sr_view_close(view);
     if (status != SR_OK) {

@@ -132,7 +132,7 @@ static int read_ends(struct sr_store *store, struct sr_view *view, uint64_t *ret
     return SR_OK;
 }
 
-int sr_snapshot_requests_kept(struct sr_store *store, struct sr_view *view,
+int sr_snapshot_requests_retained(struct sr_store *store, struct sr_view *view,
                               const struct sr_request_clock *clock, uint64_t *ret_first,
                               uint64_t *ret_count, struct sr_err *err)
 {

@@ -108,7 +108,7 @@ void sr_snapshot_reader_close(
 struct sr_snapshot_writer;
 
 /* Hears of each chunk that is read back, and may sleep. False ends the work with SR_CLOSED. */
-typedef bool sr_snapshot_pace(void *arg, size_t bytes);
+typedef bool sr_snapshot_throttle_fn(void *arg, size_t bytes);
 
 struct sr_snapshot_writer_options {
     const char *dir; /* of the staged state; exists; empty, or left by a writer */
@@ -120,7 +120,7 @@ struct sr_snapshot_writer_options {
     size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000.
                                   * The index follows after twice as many; 0: the store's default */
     size_t staged_bytes_max;     /* their bytes, about; 0: 4 MiB */
-    sr_snapshot_pace *pace;      /* may be NULL */
+    sr_snapshot_throttle_fn *throttle;      /* may be NULL */
     void *arg;
 };
 
@@ -134,7 +134,7 @@ void sr_snapshot_writer_position(const struct sr_snapshot_writer *writer,
                                  struct sr_snapshot_position *ret);
 /* Whether every chunk is durable. Then no reader is needed any more, and only
  * sr_snapshot_writer_finish is left to do. @ret_index: the log index of the snapshot. */
-bool sr_snapshot_writer_has_all(const struct sr_snapshot_writer *writer, uint64_t *ret_index);
+bool sr_snapshot_writer_is_complete(const struct sr_snapshot_writer *writer, uint64_t *ret_index);
 /* Stage the next chunk; its data is copied.
  * SR_CORRUPT: it is damaged, or not the next chunk of this snapshot. SR_REFUSED: the snapshot
  * belongs to another cluster. SR_FORMAT: a newer version made it. SR_NO_SPACE: nothing was taken;
@@ -157,6 +157,6 @@ int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err
 
 /* Read all of @store through a reader. SR_CORRUPT: the content hash is not @content. */
 int sr_snapshot_verify(struct sr_store *store, const uint8_t content[SR_SNAPSHOT_HASH_BYTES],
-                       sr_snapshot_pace *pace, void *arg, struct sr_err *err);
+                       sr_snapshot_throttle_fn *throttle, void *arg, struct sr_err *err);
 
 #endif

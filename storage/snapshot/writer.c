@@ -19,7 +19,7 @@
 
 /* ---- Flushing ---- */
 
-static void note_position(struct sr_snapshot_writer *writer)
+static void save_position(struct sr_snapshot_writer *writer)
 {
     struct sr_buf *incoming = &writer->store->incoming;
 
@@ -41,7 +41,7 @@ int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, stru
     if (!sr_store_has_space(store)) {
         return sr_err_set(err, SR_NO_SPACE, "the disk has less left than its reserve");
     }
-    note_position(writer);
+    save_position(writer);
     status = sr_store_flush(store, err);
     if (status == SR_OK) {
         writer->durable = writer->position;
@@ -135,7 +135,7 @@ int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_re
     return SR_OK;
 }
 
-bool sr_snapshot_writer_is_changed_twice(const struct sr_snapshot_writer *writer,
+bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
                                          const struct sr_snapshot_version *version)
 {
     const struct sr_memtable_entry *newest =
@@ -173,7 +173,7 @@ static int put_versions(struct sr_snapshot_writer *writer, struct sr_reader *rea
             revision > writer->point.state.revision || revision < position->revision ||
             (revision == position->revision && version.version.sub < position->sub) ||
             version.version.sub == UINT32_MAX ||
-            sr_snapshot_writer_is_changed_twice(writer, &version)) {
+            sr_snapshot_writer_is_duplicate(writer, &version)) {
             return sr_err_set(err, SR_CORRUPT, "revision %lld has no place", (long long)revision);
         }
         add_version(writer->store, &version);
@@ -263,7 +263,7 @@ static int check_chunk(const struct sr_snapshot_writer *writer,
 
 /* Whether what was put may be flushed before @chunk. A flush must not split a revision, because the
  * index only covers whole revisions. */
-static bool begins_revision(const struct sr_snapshot_writer *writer,
+static bool starts_revision(const struct sr_snapshot_writer *writer,
                             const struct sr_snapshot_chunk *chunk)
 {
     struct sr_reader reader = sr_reader_of(chunk->data.data, chunk->data.size);
@@ -276,7 +276,7 @@ static bool begins_revision(const struct sr_snapshot_writer *writer,
 
 /* Compute the hash that the staged state will have. Its header may differ from that of the
  * snapshot. */
-static int expect(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
+static int update_expected_hash(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
                   struct sr_err *err)
 {
     struct sr_snapshot_header header = writer->point;
@@ -312,7 +312,7 @@ static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot
     struct sr_snapshot_position *position = &writer->position;
     int status = check_chunk(writer, chunk, err);
 
-    if (status == SR_OK && begins_revision(writer, chunk)) {
+    if (status == SR_OK && starts_revision(writer, chunk)) {
         status = sr_snapshot_writer_flush(writer, false, err);
     }
     if (status == SR_NO_SPACE) {
@@ -322,7 +322,7 @@ static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot
         status = put_content(writer, chunk, err);
     }
     if (status == SR_OK) {
-        status = expect(writer, chunk, err);
+        status = update_expected_hash(writer, chunk, err);
     }
     writer->failed = status != SR_OK;
     position->chunk++;

@@ -5,7 +5,7 @@
  */
 #include "storage/snapshot/writer_impl.h"
 
-int sr_snapshot_writer_enter(struct sr_snapshot_writer *writer,
+int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
                              const struct sr_snapshot_header *header, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
@@ -30,14 +30,14 @@ int sr_snapshot_writer_enter(struct sr_snapshot_writer *writer,
 }
 
 /* Take over the snapshot's point. The next flush stores it with the state. */
-static int enter_point(struct sr_snapshot_writer *writer, struct sr_err *err)
+static int set_state(struct sr_snapshot_writer *writer, struct sr_err *err)
 {
     struct sr_snapshot_header header = writer->point;
 
     if (writer->new_cluster != NULL) {
         sr_snapshot_new_cluster_header(writer->new_cluster, writer->options.cluster_id, &header);
     }
-    return sr_snapshot_writer_enter(writer, &header, err);
+    return sr_snapshot_writer_set_state(writer, &header, err);
 }
 
 int sr_snapshot_writer_check_count(const struct sr_snapshot_writer *writer, uint64_t versions,
@@ -76,7 +76,7 @@ static int verify(struct sr_snapshot_writer *writer, struct sr_err *err)
         status = sr_snapshot_writer_check_count(writer, writer->position.versions, err);
     }
     return status == SR_OK ? sr_snapshot_verify(writer->store, writer->expected,
-                                                writer->options.pace, writer->options.arg, err)
+                                                writer->options.throttle, writer->options.arg, err)
                            : status;
 }
 
@@ -94,7 +94,7 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     status =
         sr_snapshot_writer_flush(writer, false, err); /* finish a flush that ran out of space */
     if (status == SR_OK) {
-        status = enter_point(writer, err);
+        status = set_state(writer, err);
     }
     if (status == SR_OK) {
         status = sr_snapshot_writer_flush(writer, true, err);

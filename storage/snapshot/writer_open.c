@@ -154,7 +154,7 @@ void sr_snapshot_writer_position(const struct sr_snapshot_writer *writer,
     *ret = writer->durable;
 }
 
-bool sr_snapshot_writer_has_all(const struct sr_snapshot_writer *writer, uint64_t *ret_index)
+bool sr_snapshot_writer_is_complete(const struct sr_snapshot_writer *writer, uint64_t *ret_index)
 {
     *ret_index = writer->point.state.applied_index;
     return writer->durable.revision == SR_SNAPSHOT_END;

@@ -26,7 +26,7 @@ static void env_snapshot_needed(void *arg, uint64_t leader)
 
 void member_snapshot_env(struct sr_core_env *env)
 {
-    env->image_needed = env_snapshot_needed;
+    env->snapshot_needed = env_snapshot_needed;
 }
 
 void member_snapshot_init(struct member *member)

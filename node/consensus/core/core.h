@@ -103,7 +103,7 @@ struct sr_core_env {
     uint64_t (*durable_index)(void *arg);
     /* The leader, @member, says that this node needs a snapshot of the leader's state. It says so
      * each second until this node has started from one. Must be cheap. */
-    void (*image_needed)(void *arg, uint64_t member);
+    void (*snapshot_needed)(void *arg, uint64_t member);
     /* ---- who asked; those of reads get read_done only ---- */
     void (*answer)(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
                    uint64_t index);

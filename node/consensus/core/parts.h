@@ -254,8 +254,8 @@ struct sr_core_peer {
     struct sr_core_catch_up catch_up;
     struct sr_core_retention retention;
     struct sr_core_peer_rollback rollback;
-    uint64_t image_bytes; /* of a snapshot of this node that it is fetching */
-    uint64_t image_total;
+    uint64_t snapshot_bytes; /* of a snapshot of this node that it is fetching */
+    uint64_t snapshot_total;
 };
 
 struct sr_core_members {

@@ -29,8 +29,8 @@ static void add_member(struct sr_core *core, uint64_t member)
                                  : peer->rollback.is_rolled_back || peer->lost != 0;
     one->match_index = raft_match_index(&core->raft, member, &match) == 0 ? match : 0;
     if (peer != NULL) {
-        one->image_bytes = peer->image_bytes;
-        one->image_total = peer->image_total;
+        one->snapshot_bytes = peer->snapshot_bytes;
+        one->snapshot_total = peer->snapshot_total;
     }
 }
 
@@ -61,8 +61,8 @@ static void tell_all(struct sr_core *core)
         members[i].up = one->up;
         members[i].caught_up = one->caught_up;
         members[i].match_index = one->match_index;
-        members[i].image_bytes = one->image_bytes;
-        members[i].image_total = one->image_total;
+        members[i].image_bytes = one->snapshot_bytes;
+        members[i].image_total = one->snapshot_total;
         members[i].set_back = one->set_back;
         pointers[i] = &members[i];
     }
@@ -132,8 +132,8 @@ void sr_core_progress_told(struct sr_core *core, const struct sr_core_peer *peer
             .up = one->up,
             .caught_up = one->caught_up,
             .match_index = one->match_index,
-            .image_bytes = one->image_bytes,
-            .image_total = one->image_total,
+            .snapshot_bytes = one->image_bytes,
+            .snapshot_total = one->image_total,
             .set_back = one->set_back,
         };
     }
@@ -147,8 +147,8 @@ void sr_core_snapshot_progress(struct sr_core *core, uint64_t member, uint64_t b
 {
     struct sr_core_peer *peer = sr_core_peer(core, member);
     if (peer != NULL) {
-        peer->image_bytes = bytes;
-        peer->image_total = total;
+        peer->snapshot_bytes = bytes;
+        peer->snapshot_total = total;
     }
 }
 

@@ -22,8 +22,8 @@ struct sr_member_progress {
     bool caught_up; /* it has nearly all of the log, and is not impaired (decision 0074) */
     bool set_back;  /* its log lacks what it once had: it has no vote until it has caught up */
     uint64_t match_index; /* it certainly has the log up to here */
-    uint64_t image_bytes; /* of a snapshot that it is fetching */
-    uint64_t image_total; /* 0: it fetches none */
+    uint64_t snapshot_bytes; /* of a snapshot that it is fetching */
+    uint64_t snapshot_total; /* 0: it fetches none */
 };
 
 /* The state hash of a member at a replica check (storage/state/cluster.h). */

@@ -138,6 +138,6 @@ void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *pe
 {
     if (message->term == raft_current_term(&core->raft) && core->leader == peer->id &&
         !sr_core_leads(core) && message->index > core->applies.seen) {
-        core->env.image_needed(core->env.arg, peer->id);
+        core->env.snapshot_needed(core->env.arg, peer->id);
     }
 }

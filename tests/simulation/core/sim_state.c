@@ -203,7 +203,7 @@ void sim_state_env(struct sr_core_env *env)
     env->apply = env_apply;
     env->apply_backlog = env_backlog;
     env->durable_index = env_durable;
-    env->image_needed = sim_snapshot_needed;
+    env->snapshot_needed = sim_snapshot_needed;
     env->answer = env_answer;
     env->proposal_done = env_proposal_done;
     env->read_done = env_read_done;

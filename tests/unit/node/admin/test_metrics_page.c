@@ -329,8 +329,8 @@ static void stand(void)
                                                        .caught_up = i < 2,
                                                        .match_index = 1000 - 100 * i};
     }
-    fake.progress[2].image_bytes = 7;
-    fake.progress[2].image_total = 70;
+    fake.progress[2].snapshot_bytes = 7;
+    fake.progress[2].snapshot_total = 70;
 }
 
 static void test_standing(void **state)
@@ -371,7 +371,7 @@ static void test_status(void **state)
     sr_buf_clear(&page);
     stand();
     sr_gauge_set(&fake.snapshot_receiver.receiving, 1);
-    sr_gauge_set(&fake.snapshot_receiver.image_bytes, 3);
+    sr_gauge_set(&fake.snapshot_receiver.progress_bytes, 3);
     sr_status_page(&options, &page);
     sr_buf_append_u8(&page, 0);
     has(&page, "\"zones_survivable\":0");
