@@ -74,7 +74,7 @@ int command_drain(int argc, char **argv);
 int command_move_leader(int argc, char **argv);
 int command_restore(int argc, char **argv);
 int command_backup(int argc, char **argv);
-int command_drill(int argc, char **argv);
+int command_restore_test(int argc, char **argv);
 int command_verify(int argc, char **argv);
 int command_import(int argc, char **argv);
 int command_user(int argc, char **argv);

@@ -24,25 +24,25 @@
 #define TERMINAL_MS UINT64_C(200)
 #define LOG_MS      UINT64_C(30000)
 
-enum drill_option {
+enum restore_test_option {
     OPTION_RECOVERY_KEY = SOURCE_OPTION_END,
     OPTION_CONFIG,
     OPTION_WORK,
-    OPTION_NO_PROOF
+    OPTION_NO_UPLOAD
 };
 
-struct drill {
+struct restore_test {
     struct source source;
     const char *recovery_key;
     const char *config_path;
     const char *work; /* the scratch directory is made in this one */
-    bool no_proof;
+    bool no_upload;
     struct sr_config *config;
     struct sr_recovery_private *key;
     struct sr_target *target;
     /* Progress. */
-    const char *doing;
-    uint64_t told_ms;
+    const char *phase;
+    uint64_t printed_ms;
     struct sr_err err;
 };
 
@@ -71,44 +71,44 @@ static void print_help(void)
 
 /* ---- Options ---- */
 
-static int take_option(struct drill *drill, int option, const char *value)
+static int take_option(struct restore_test *restore_test, int option, const char *value)
 {
     switch (option) {
     case OPTION_RECOVERY_KEY:
-        drill->recovery_key = value;
+        restore_test->recovery_key = value;
         return EXIT_DONE;
     case OPTION_CONFIG:
-        drill->config_path = value;
+        restore_test->config_path = value;
         return EXIT_DONE;
     case OPTION_WORK:
-        drill->work = value;
+        restore_test->work = value;
         return EXIT_DONE;
-    case OPTION_NO_PROOF:
-        drill->no_proof = true;
+    case OPTION_NO_UPLOAD:
+        restore_test->no_upload = true;
         return EXIT_DONE;
     default:
-        return source_parse_option(&drill->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
+        return source_parse_option(&restore_test->source, option, value) == 1 ? EXIT_DONE : EXIT_USAGE;
     }
 }
 
-static int parse_options(int argc, char **argv, struct drill *drill)
+static int parse_options(int argc, char **argv, struct restore_test *restore_test)
 {
     static const struct option options[] = {
         SOURCE_OPTIONS,
         {"recovery-key", required_argument, NULL, OPTION_RECOVERY_KEY},
         {"config", required_argument, NULL, OPTION_CONFIG},
         {"work", required_argument, NULL, OPTION_WORK},
-        {"no-proof", no_argument, NULL, OPTION_NO_PROOF},
+        {"no-proof", no_argument, NULL, OPTION_NO_UPLOAD},
         OUTPUT_OPTIONS,
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0}};
     int option = 0;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || take_option(drill, option, optarg) != EXIT_DONE) {
+        if (option == '?' || take_option(restore_test, option, optarg) != EXIT_DONE) {
             return EXIT_USAGE;
         }
     }
-    if (drill->recovery_key == NULL || optind < argc) {
+    if (restore_test->recovery_key == NULL || optind < argc) {
         fprintf(stderr, "strongroom drill: needs --recovery-key FILE, and takes only options; "
                         "--help has more\n");
         return EXIT_USAGE;
@@ -124,27 +124,27 @@ static uint64_t wall_ms(void *arg)
     return sr_clock_wall_ms();
 }
 
-static void on_progress(void *arg, const char *doing, uint64_t done, uint64_t size)
+static void on_progress(void *arg, const char *phase, uint64_t done, uint64_t size)
 {
-    struct drill *drill = arg;
+    struct restore_test *restore_test = arg;
     bool terminal = isatty(STDERR_FILENO) == 1;
     uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
-    bool is_new = drill->doing == NULL || strcmp(drill->doing, doing) != 0;
-    if (!is_new && now_ms - drill->told_ms < (terminal ? TERMINAL_MS : LOG_MS)) {
+    bool is_new = restore_test->phase == NULL || strcmp(restore_test->phase, phase) != 0;
+    if (!is_new && now_ms - restore_test->printed_ms < (terminal ? TERMINAL_MS : LOG_MS)) {
         return;
     }
-    drill->doing = doing;
-    drill->told_ms = now_ms;
-    fprintf(stderr, "%s%s", terminal ? "\r\033[K" : "", doing);
+    restore_test->phase = phase;
+    restore_test->printed_ms = now_ms;
+    fprintf(stderr, "%s%s", terminal ? "\r\033[K" : "", phase);
     if (size > 0) {
         fprintf(stderr, ": %.1f of %.1f MiB", (double)done / (1 << 20), (double)size / (1 << 20));
     }
     fputs(terminal ? "" : "\n", stderr);
 }
 
-static void end_progress(const struct drill *drill)
+static void end_progress(const struct restore_test *restore_test)
 {
-    if (drill->doing != NULL && isatty(STDERR_FILENO) == 1) {
+    if (restore_test->phase != NULL && isatty(STDERR_FILENO) == 1) {
         fputs("\r\033[K", stderr);
     }
 }
@@ -164,142 +164,142 @@ static void catch_signals(void)
 
 /* ---- The drill ---- */
 
-static void print_result(const struct sr_restore_test_result *tested)
+static void print_result(const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *said = &tested->said;
+    const Strongroom__Proof *body = &result->said;
     output_result(NULL, "snapshot       %" PRIu64 " of cluster %016" PRIx64 ", target %s\n",
-                  said->sequence, said->cluster_id, said->target);
-    if (tested->fingerprint[0] != 0) {
-        output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", tested->fingerprint),
-                      "signed by      %s\n", tested->fingerprint);
+                  body->sequence, body->cluster_id, body->target);
+    if (result->fingerprint[0] != 0) {
+        output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", result->fingerprint),
+                      "signed by      %s\n", result->fingerprint);
     }
-    if (!said->good) {
+    if (!body->good) {
         return;
     }
     output_result(json_pack("{ss so sI sI sI}", "type", "restored", "cluster",
-                            text_json_id(said->cluster_id), "snapshot", (json_int_t)said->sequence,
-                            "revision", (json_int_t)said->revision, "versions",
-                            (json_int_t)tested->versions),
+                            text_json_id(body->cluster_id), "snapshot", (json_int_t)body->sequence,
+                            "revision", (json_int_t)body->revision, "versions",
+                            (json_int_t)result->versions),
                   "restored       %" PRIu64 " versions, up to revision %" PRId64 "\n",
-                  tested->versions, said->revision);
+                  result->versions, body->revision);
     output_result(NULL, "state hash     ");
-    for (size_t i = 0; i < said->state_hash.len; i++) {
-        output_result(NULL, "%02x", said->state_hash.data[i]);
+    for (size_t i = 0; i < body->state_hash.len; i++) {
+        output_result(NULL, "%02x", body->state_hash.data[i]);
     }
     output_result(NULL, ", as was signed\nfetched        %s; all of it took %.1f s\n",
-                  text_size(said->bytes, (char[TEXT_SIZE_CHARS]){0}),
-                  (double)(said->ended_ms - said->begun_ms) / 1000);
+                  text_size(body->bytes, (char[TEXT_SIZE_CHARS]){0}),
+                  (double)(body->ended_ms - body->begun_ms) / 1000);
 }
 
-static int put_result(struct drill *drill, const struct sr_restore_test_result *tested)
+static int upload_result(struct restore_test *restore_test, const struct sr_restore_test_result *result)
 {
-    if (drill->no_proof) {
+    if (restore_test->no_upload) {
         return SR_OK;
     }
-    int status = sr_restore_test_result_put(tested, drill->target, &drill->err);
+    int status = sr_restore_test_result_put(result, restore_test->target, &restore_test->err);
     if (status != SR_OK) {
-        sr_err_prefix(&drill->err, "store the result at the target");
+        sr_err_prefix(&restore_test->err, "store the result at the target");
         return status;
     }
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_proof_name(tested->said.cluster_id, tested->said.sequence, name);
+    sr_test_result_name(result->said.cluster_id, result->said.sequence, name);
     output_result(NULL, "result         %s\n", name);
     return SR_OK;
 }
 
-static int conclude(struct drill *drill, const struct sr_restore_test_result *tested)
+static int report_outcome(struct restore_test *restore_test, const struct sr_restore_test_result *result)
 {
-    print_result(tested);
-    int status = put_result(drill, tested);
+    print_result(result);
+    int status = upload_result(restore_test, result);
     (void)fflush(stdout);
-    if (!tested->said.good) {
+    if (!result->said.good) {
         output_failure("strongroom drill", EXIT_FAILED,
                        "ship a new snapshot with `strongroom snapshot now`, and drill again",
-                       "IT CANNOT BE RESTORED: %s", tested->reason);
+                       "IT CANNOT BE RESTORED: %s", result->reason);
     }
     if (status != SR_OK) {
         output_failure("strongroom drill", EXIT_FAILED,
-                       "get the right to write there, or say --no-proof", "%s", drill->err.text);
+                       "get the right to write there, or say --no-proof", "%s", restore_test->err.text);
     }
-    return tested->said.good && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
+    return result->said.good && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
 }
 
-static int restore_backup(struct drill *drill, struct sr_restore_test_result **ret)
+static int restore_backup(struct restore_test *restore_test, struct sr_restore_test_result **ret)
 {
     char host[64] = "";
     (void)gethostname(host, sizeof(host) - 1);
-    char prover[sizeof(host) + 32];
-    (void)snprintf(prover, sizeof(prover), "strongroom drill on %s", host);
+    char tester[sizeof(host) + 32];
+    (void)snprintf(tester, sizeof(tester), "strongroom drill on %s", host);
     char work[PATH_MAX];
-    if (snprintf(work, sizeof(work), "%s/strongroom-drill-XXXXXX", drill->work) >=
+    if (snprintf(work, sizeof(work), "%s/strongroom-drill-XXXXXX", restore_test->work) >=
             (int)sizeof(work) ||
         mkdtemp(work) == NULL) {
-        return sr_err_errno(&drill->err, SR_IO, errno, "cannot make a directory in %s",
-                            drill->work);
+        return sr_err_errno(&restore_test->err, SR_IO, errno, "cannot make a directory in %s",
+                            restore_test->work);
     }
     struct sr_restore_test_options options = {
-        .target = drill->target,
-        .subjects = drill->source.subjects,
-        .cluster_id = drill->source.cluster_id,
-        .fingerprint = drill->source.signed_by,
-        .keys = {.recovery_private = drill->key},
+        .target = restore_test->target,
+        .subjects = restore_test->source.subjects,
+        .cluster_id = restore_test->source.cluster_id,
+        .fingerprint = restore_test->source.signed_by,
+        .keys = {.recovery_private = restore_test->key},
         .work = work,
-        .signing_seed = drill->key->proof_seed,
-        .prover = prover,
+        .signing_seed = restore_test->key->signing_seed,
+        .tester = tester,
         .wall_ms = wall_ms,
-        .arg = drill,
+        .arg = restore_test,
         .stop = &interrupted,
         .progress = on_progress,
     };
-    int status = sr_restore_test(&options, ret, &drill->err);
-    end_progress(drill);
+    int status = sr_restore_test(&options, ret, &restore_test->err);
+    end_progress(restore_test);
     return status;
 }
 
-static int open_inputs(struct drill *drill)
+static int open_inputs(struct restore_test *restore_test)
 {
-    if (drill->config_path != NULL) {
-        int status = sr_config_load(drill->config_path, &drill->config, &drill->err);
+    if (restore_test->config_path != NULL) {
+        int status = sr_config_load(restore_test->config_path, &restore_test->config, &restore_test->err);
         if (status != SR_OK) {
             return status;
         }
     }
-    int status = sr_recovery_private_read(drill->recovery_key, &drill->key, &drill->err);
+    int status = sr_recovery_private_read(restore_test->recovery_key, &restore_test->key, &restore_test->err);
     if (status != SR_OK) {
         return status;
     }
-    return source_open(&drill->source, drill->config, &drill->target, &drill->err);
+    return source_open(&restore_test->source, restore_test->config, &restore_test->target, &restore_test->err);
 }
 
-static int run_drill(struct drill *drill)
+static int run_restore_test(struct restore_test *restore_test)
 {
-    struct sr_restore_test_result *tested = NULL;
-    int status = open_inputs(drill);
+    struct sr_restore_test_result *result = NULL;
+    int status = open_inputs(restore_test);
     int code = status == SR_INVALID ? EXIT_USAGE : EXIT_FAILED;
     if (status == SR_OK) {
         catch_signals();
-        status = restore_backup(drill, &tested);
+        status = restore_backup(restore_test, &result);
     }
     if (status == SR_OK) {
-        code = conclude(drill, tested);
+        code = report_outcome(restore_test, result);
     } else {
         output_failure("strongroom drill", code, NULL, "%s%s",
-                       atomic_load(&interrupted) ? "interrupted: " : "", drill->err.text);
+                       atomic_load(&interrupted) ? "interrupted: " : "", restore_test->err.text);
     }
-    sr_restore_test_result_close(tested);
-    sr_target_close(drill->target);
-    source_close(&drill->source);
-    sr_recovery_private_free(drill->key);
-    sr_config_free(drill->config);
+    sr_restore_test_result_close(result);
+    sr_target_close(restore_test->target);
+    source_close(&restore_test->source);
+    sr_recovery_private_free(restore_test->key);
+    sr_config_free(restore_test->config);
     return code;
 }
 
-int command_drill(int argc, char **argv)
+int command_restore_test(int argc, char **argv)
 {
-    struct drill drill = {.source = {.command = "drill"}, .work = "."};
-    int code = parse_options(argc, argv, &drill);
+    struct restore_test restore_test = {.source = {.command = "drill"}, .work = "."};
+    int code = parse_options(argc, argv, &restore_test);
     if (code != EXIT_DONE) {
         return code;
     }
-    return run_drill(&drill);
+    return run_restore_test(&restore_test);
 }

@@ -7,16 +7,16 @@
 #include "client/cli/evidence.h"
 
 /* A restore test that is older needs attention. */
-#define PROOF_DAYS_MAX 7
+#define RESTORE_TEST_DAYS_MAX 7
 
-/* The backup at @target that was tested last, with the result @proven; or NULL. */
+/* The backup at @target that was tested last, with the result @passed; or NULL. */
 static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord *catalog,
-                                                 const char *target, bool proven)
+                                                 const char *target, bool passed)
 {
     const Strongroom__OffsiteEntry *last = NULL;
     for (size_t i = 0; catalog != NULL && i < catalog->n_entry; i++) {
         const Strongroom__OffsiteEntry *entry = catalog->entry[i];
-        if (strcmp(entry->target, target) == 0 && entry->proven == proven &&
+        if (strcmp(entry->target, target) == 0 && entry->proven == passed &&
             entry->drilled_ms > (last != NULL ? last->drilled_ms : 0)) {
             last = entry;
         }
@@ -28,26 +28,26 @@ static void add_target(struct evidence *evidence, json_t *rows,
                        const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__V1__OffsiteTarget *target)
 {
-    const Strongroom__OffsiteEntry *proof = last_test(catalog, target->name, true);
+    const Strongroom__OffsiteEntry *success = last_test(catalog, target->name, true);
     const Strongroom__OffsiteEntry *failure = last_test(catalog, target->name, false);
-    if (failure != NULL && (proof == NULL || failure->drilled_ms > proof->drilled_ms)) {
+    if (failure != NULL && (success == NULL || failure->drilled_ms > success->drilled_ms)) {
         evidence_say(evidence, EVIDENCE_ATTENTION, "The last restore test at %s failed: %s",
                      target->name, failure->drill_failure);
     }
-    if (proof == NULL || proof->drilled_ms + PROOF_DAYS_MAX * EVIDENCE_DAY_MS < evidence->now_ms) {
+    if (success == NULL || success->drilled_ms + RESTORE_TEST_DAYS_MAX * EVIDENCE_DAY_MS < evidence->now_ms) {
         evidence_say(evidence, EVIDENCE_ATTENTION,
                      "No restore from %s was proven in the last %d days.", target->name,
-                     PROOF_DAYS_MAX);
-    } else if (proof->missing_ms != 0) {
+                     RESTORE_TEST_DAYS_MAX);
+    } else if (success->missing_ms != 0) {
         evidence_say(evidence, EVIDENCE_ATTENTION, "The proven backup is missing at %s.",
                      target->name);
     }
-    if (proof != NULL) {
+    if (success != NULL) {
         evidence_row(rows, "{so so sI sI sI so so}", "target", evidence_text(target->name),
-                     "proven", evidence_time(proof->drilled_ms), "took_ms",
-                     (json_int_t)proof->drill_duration_ms, "revision", (json_int_t)proof->revision,
-                     "bytes", (json_int_t)proof->size, "locked_until",
-                     evidence_time(proof->locked_until_ms), "restorable_until",
+                     "proven", evidence_time(success->drilled_ms), "took_ms",
+                     (json_int_t)success->drill_duration_ms, "revision", (json_int_t)success->revision,
+                     "bytes", (json_int_t)success->size, "locked_until",
+                     evidence_time(success->locked_until_ms), "restorable_until",
                      evidence_time(target->restorable_until_ms));
     }
 }

@@ -193,12 +193,12 @@ static void print_made(const struct restore *restore, const struct sr_restored *
                                                        : sr_plan_time(sr_plan_base(restore->plan)),
                                   when));
     output_result(NULL, "  state hash   ");
-    for (size_t i = 0; made->result.state_hash_is_proven && i < sizeof(made->result.keyed_state);
+    for (size_t i = 0; made->result.state_hash_is_verified && i < sizeof(made->result.keyed_state);
          i++) {
         output_result(NULL, "%02x", made->result.keyed_state[i]);
     }
     output_result(NULL, "%s\n",
-                  made->result.state_hash_is_proven
+                  made->result.state_hash_is_verified
                       ? ", as the manifest says"
                       : "not compared: no manifest has one for this point");
     output_result(

@@ -53,7 +53,7 @@ static const Strongroom__OffsiteClaim *find_claim(const Strongroom__OffsiteRecor
 
 /* ---- Snapshots ---- */
 
-static const char *proof_text(const Strongroom__OffsiteEntry *entry)
+static const char *test_status_text(const Strongroom__OffsiteEntry *entry)
 {
     return entry->missing_ms > 0   ? "MISSING"
            : entry->proven         ? "proven"
@@ -79,7 +79,7 @@ void backup_print_list(const BackupStatus *status, const char *target)
         output_table_set(&table, 2, "%" PRId64, entry->revision);
         output_table_set(&table, 3, "%s", time_text(text, entry->begun_ms));
         output_table_set(&table, 4, "%s", text_size(entry->size, (char[TEXT_SIZE_CHARS]){0}));
-        output_table_set(&table, 5, "%s", proof_text(entry));
+        output_table_set(&table, 5, "%s", test_status_text(entry));
         output_table_set(&table, 6, "%s",
                          entry->locked_until_ms == 0 ? "-"
                                                      : time_text(text, entry->locked_until_ms));
@@ -159,7 +159,7 @@ static void print_chain(const BackupStatus *status, const char *target, char kin
 }
 
 /* The full backup of @target that was tested last. NULL: none was. */
-static const Strongroom__OffsiteEntry *last_drilled(const Strongroom__OffsiteRecord *catalog,
+static const Strongroom__OffsiteEntry *last_tested(const Strongroom__OffsiteRecord *catalog,
                                                     const char *target)
 {
     const Strongroom__OffsiteEntry *found = NULL;
@@ -173,9 +173,9 @@ static const Strongroom__OffsiteEntry *last_drilled(const Strongroom__OffsiteRec
     return found;
 }
 
-static void print_drill(const BackupStatus *status, const char *target)
+static void print_restore_test(const BackupStatus *status, const char *target)
 {
-    const Strongroom__OffsiteEntry *last = last_drilled(status->record, target);
+    const Strongroom__OffsiteEntry *last = last_tested(status->record, target);
     char text[TIME_CHARS];
     if (last == NULL) {
         puts("  drill: none yet");
@@ -191,19 +191,19 @@ static void print_drill(const BackupStatus *status, const char *target)
 static void print_target(const BackupStatus *status, const Strongroom__V1__OffsiteTarget *target)
 {
     size_t count = 0;
-    size_t proven = 0;
+    size_t tested = 0;
     size_t missing = 0;
     for (size_t i = 0; i < status->record->n_entry; i++) {
         const Strongroom__OffsiteEntry *entry = status->record->entry[i];
         if (strcmp(entry->target, target->name) == 0) {
             count++;
-            proven += entry->proven ? 1 : 0;
+            tested += entry->proven ? 1 : 0;
             missing += entry->missing_ms > 0 ? 1 : 0;
         }
     }
     printf("\n%s: %s%s%s\n", target->name, target->url, *target->region == 0 ? "" : ", in ",
            target->region);
-    printf("  kept: %zu snapshots, %zu of them restored by a drill\n", count, proven);
+    printf("  kept: %zu snapshots, %zu of them restored by a drill\n", count, tested);
     if (missing > 0) {
         printf("  MISSING: %zu of them are not at the target any more\n", missing);
     }
@@ -228,7 +228,7 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Offsi
                "and are left untouched\n",
                target->place);
     }
-    print_drill(status, target->name);
+    print_restore_test(status, target->name);
 }
 
 /* Of the @index-th key before the one of now, from the newest; "": there are no more. */
@@ -291,7 +291,7 @@ static void put_chain(struct sr_json *json, const BackupStatus *status, const ch
     sr_json_end(json, '}');
 }
 
-static void put_drill(struct sr_json *json, const Strongroom__OffsiteEntry *last)
+static void put_restore_test(struct sr_json *json, const Strongroom__OffsiteEntry *last)
 {
     sr_json_begin(json, "drill", '{');
     if (last != NULL) {
@@ -332,7 +332,7 @@ void backup_print_status_json(const BackupStatus *status)
         sr_json_number(&json, "restorable_until_ms", target->restorable_until_ms);
         output_json_id(&json, "place", target->place);
         sr_json_bool(&json, "displaced", target->displaced);
-        put_drill(&json, last_drilled(status->record, target->name));
+        put_restore_test(&json, last_tested(status->record, target->name));
         put_chain(&json, status, target->name, 'F');
         put_chain(&json, status, target->name, 'C');
         sr_json_end(&json, '}');

@@ -75,7 +75,7 @@ const struct command commands[] = {
     {"restore", command_restore, "make a new cluster from snapshots that were shipped off-site"},
     {"snapshot", command_backup,
      "list the snapshots that were shipped off-site, or ship one now"},
-    {"drill", command_drill,
+    {"drill", command_restore_test,
      "test with a recovery key whether the newest snapshot can be restored"},
     {"verify", command_verify, "compare all snapshots that were shipped with their signatures"},
     {"check", command_check, "read and authenticate all data of a stopped node"},

@@ -158,8 +158,8 @@ static bool full_stored(const struct sr_backup_page *backup, const struct sr_bac
                       enum sr_archive_kind kind, double *ret)
 {
     size_t count = 0;
-    size_t unproven = 0;
-    sr_backup_page_count(backup, target->name, &count, &unproven);
+    size_t untested = 0;
+    sr_backup_page_count(backup, target->name, &count, &untested);
     *ret = (double)count;
     return kind == SR_ARCHIVE_FULL;
 }
@@ -169,9 +169,9 @@ static bool full_untested(const struct sr_backup_page *backup,
                                double *ret)
 {
     size_t count = 0;
-    size_t unproven = 0;
-    sr_backup_page_count(backup, target->name, &count, &unproven);
-    *ret = (double)unproven;
+    size_t untested = 0;
+    sr_backup_page_count(backup, target->name, &count, &untested);
+    *ret = (double)untested;
     return kind == SR_ARCHIVE_FULL;
 }
 
@@ -195,7 +195,7 @@ static bool prefix_conflict(const struct sr_backup_page *backup, const struct sr
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool last_proven(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+static bool last_test_success(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                         enum sr_archive_kind kind, double *ret)
 {
     const Strongroom__OffsiteEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
@@ -203,7 +203,7 @@ static bool last_proven(const struct sr_backup_page *backup, const struct sr_bac
     return kind == SR_ARCHIVE_FULL;
 }
 
-static bool drill_duration(const struct sr_backup_page *backup,
+static bool test_duration(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, enum sr_archive_kind kind,
                            double *ret)
 {
@@ -246,9 +246,9 @@ static const struct {
      "Whether another cluster's snapshots lie where this one's would: it ships beside them.",
      SR_FAMILY_GAUGE, prefix_conflict},
     {"offsite_last_proven_restore_timestamp_seconds",
-     "When a drill last restored a snapshot; 0: never.", SR_FAMILY_GAUGE, last_proven},
+     "When a drill last restored a snapshot; 0: never.", SR_FAMILY_GAUGE, last_test_success},
     {"offsite_drill_duration_seconds", "How long that drill took.", SR_FAMILY_GAUGE,
-     drill_duration},
+     test_duration},
 };
 
 #define FAILURES "offsite_failures_total"

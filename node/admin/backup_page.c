@@ -31,15 +31,15 @@ void sr_backup_page_close(struct sr_backup_page *backup)
 }
 
 void sr_backup_page_count(const struct sr_backup_page *backup, const char *target,
-                          size_t *ret_count, size_t *ret_unproven)
+                          size_t *ret_count, size_t *ret_untested)
 {
     *ret_count = 0;
-    *ret_unproven = 0;
+    *ret_untested = 0;
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
         const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
         if (strcmp(entry->target, target) == 0) {
             (*ret_count)++;
-            *ret_unproven += entry->proven ? 0 : 1;
+            *ret_untested += entry->proven ? 0 : 1;
         }
     }
 }
@@ -70,17 +70,17 @@ static void put_chain(const struct sr_backup_page *backup, const struct sr_backu
 static void put_target(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                        struct sr_json *json)
 {
-    const Strongroom__OffsiteEntry *proven = sr_backup_newest(backup->catalog, target->name, true);
+    const Strongroom__OffsiteEntry *tested = sr_backup_newest(backup->catalog, target->name, true);
     size_t count = 0;
-    size_t unproven = 0;
-    sr_backup_page_count(backup, target->name, &count, &unproven);
+    size_t untested = 0;
+    sr_backup_page_count(backup, target->name, &count, &untested);
     sr_json_line(json, "  ");
     sr_json_begin(json, NULL, '{');
     sr_json_text(json, "name", target->name);
     sr_json_text(json, "region", target->region);
     sr_json_number(json, "count", count);
-    sr_json_number(json, "unproven", unproven);
-    sr_json_number(json, "last_proven_restore_ms", proven == NULL ? 0 : proven->drilled_ms);
+    sr_json_number(json, "unproven", untested);
+    sr_json_number(json, "last_proven_restore_ms", tested == NULL ? 0 : tested->drilled_ms);
     sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->incremental->lag_ms));
     sr_json_integer(json, "lag_revisions", (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
     sr_restore_tests_page(backup, target, json);

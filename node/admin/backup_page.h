@@ -23,7 +23,7 @@ bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_p
 void sr_backup_page_close(struct sr_backup_page *backup);
 /* How many full backups a target has, and how many of them no test has restored yet. */
 void sr_backup_page_count(const struct sr_backup_page *backup, const char *target,
-                          size_t *ret_count, size_t *ret_unproven);
+                          size_t *ret_count, size_t *ret_untested);
 
 /* restore_tests_page.c: restore tests, as metrics, and as the member "drill" of a target in
  * /status. */

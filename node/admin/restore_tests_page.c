@@ -11,7 +11,7 @@
 #include "node/admin/exposition.h"
 
 /* The full backup of @target that was tested last. NULL: none was. */
-static const Strongroom__OffsiteEntry *last_drilled(const struct sr_backup_page *backup,
+static const Strongroom__OffsiteEntry *last_tested(const struct sr_backup_page *backup,
                                                     const char *target)
 {
     const Strongroom__OffsiteEntry *found = NULL;
@@ -25,42 +25,42 @@ static const Strongroom__OffsiteEntry *last_drilled(const struct sr_backup_page 
     return found;
 }
 
-typedef bool (*drill_value)(const struct sr_backup_page *backup,
+typedef bool (*test_value)(const struct sr_backup_page *backup,
                             const struct sr_backup_target *target, long long *ret);
 
-static bool last_drill_good(const struct sr_backup_page *backup,
+static bool last_successful(const struct sr_backup_page *backup,
                             const struct sr_backup_target *target, long long *ret)
 {
-    const Strongroom__OffsiteEntry *last = last_drilled(backup, target->name);
+    const Strongroom__OffsiteEntry *last = last_tested(backup, target->name);
     *ret = last != NULL && last->proven ? 1 : 0;
     return last != NULL;
 }
 
-static bool drilling(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+static bool in_progress(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                      long long *ret)
 {
     (void)backup;
-    *ret = target->tests == NULL ? 0 : (long long)sr_gauge_read(&target->tests->drilling);
+    *ret = target->tests == NULL ? 0 : (long long)sr_gauge_read(&target->tests->in_progress);
     return target->tests != NULL;
 }
 
-static bool drills(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+static bool successes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                    long long *ret)
 {
     (void)backup;
-    *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->proven);
+    *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->passed);
     return target->tests != NULL;
 }
 
-static bool drills_adopted(const struct sr_backup_page *backup,
+static bool imported(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, long long *ret)
 {
     (void)backup;
-    *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->adopted);
+    *ret = target->tests == NULL ? 0 : (long long)sr_counter_read(&target->tests->imported);
     return target->tests != NULL;
 }
 
-static bool drill_bytes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
+static bool fetched_bytes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                         long long *ret)
 {
     (void)backup;
@@ -72,26 +72,26 @@ static const struct {
     const char *name;
     const char *help;
     enum sr_family_kind family;
-    drill_value value;
-} drill_families[] = {
+    test_value value;
+} test_families[] = {
     {"offsite_last_drill_good",
      "Whether the last drill could restore its snapshot: 0 is an emergency.", SR_FAMILY_GAUGE,
-     last_drill_good},
+     last_successful},
     {"offsite_drilling", "Whether this node is restoring a snapshot as a drill now.",
-     SR_FAMILY_GAUGE, drilling},
+     SR_FAMILY_GAUGE, in_progress},
     {"offsite_drills_total", "Drills of this node that restored their snapshot.", SR_FAMILY_COUNTER,
-     drills},
+     successes},
     {"offsite_drills_adopted_total", "Results of drills elsewhere that this node took over.",
-     SR_FAMILY_COUNTER, drills_adopted},
+     SR_FAMILY_COUNTER, imported},
     {"offsite_drill_fetched_bytes_total", "Bytes that drills of this node fetched.",
-     SR_FAMILY_COUNTER, drill_bytes},
+     SR_FAMILY_COUNTER, fetched_bytes},
 };
 
-#define DRILL_FAILURES "offsite_drill_failures_total"
+#define TEST_FAILURES "offsite_drill_failures_total"
 
-static void put_drill_failures(const struct sr_backup_page *backup, struct sr_buf *page)
+static void put_test_failures(const struct sr_backup_page *backup, struct sr_buf *page)
 {
-    sr_exposition_header(page, DRILL_FAILURES,
+    sr_exposition_header(page, TEST_FAILURES,
                          "Drills of this node that restored nothing, by reason.",
                          SR_FAMILY_COUNTER);
     for (unsigned i = 0; i < backup->view.count; i++) {
@@ -102,7 +102,7 @@ static void put_drill_failures(const struct sr_backup_page *backup, struct sr_bu
             sr_labels_add(&labels, "target", target->name);
             sr_labels_add(&labels, "reason",
                           sr_restore_test_reason_text((enum sr_restore_test_reason)reason));
-            sr_exposition_integer(page, DRILL_FAILURES, (const char *)labels.data,
+            sr_exposition_integer(page, TEST_FAILURES, (const char *)labels.data,
                                   (long long)sr_counter_read(&target->tests->failed[reason]));
             sr_buf_close(&labels);
         }
@@ -111,31 +111,31 @@ static void put_drill_failures(const struct sr_backup_page *backup, struct sr_bu
 
 void sr_restore_tests_metrics(const struct sr_backup_page *backup, struct sr_buf *page)
 {
-    for (size_t k = 0; k < sizeof(drill_families) / sizeof(drill_families[0]); k++) {
-        sr_exposition_header(page, drill_families[k].name, drill_families[k].help,
-                             drill_families[k].family);
+    for (size_t k = 0; k < sizeof(test_families) / sizeof(test_families[0]); k++) {
+        sr_exposition_header(page, test_families[k].name, test_families[k].help,
+                             test_families[k].family);
         for (unsigned i = 0; i < backup->view.count; i++) {
             const struct sr_backup_target *target = &backup->view.targets[i];
             struct sr_buf labels = {0};
             long long value = 0;
             sr_labels_add(&labels, "target", target->name);
-            if (drill_families[k].value(backup, target, &value)) {
-                sr_exposition_integer(page, drill_families[k].name, (const char *)labels.data,
+            if (test_families[k].value(backup, target, &value)) {
+                sr_exposition_integer(page, test_families[k].name, (const char *)labels.data,
                                       value);
             }
             sr_buf_close(&labels);
         }
     }
-    put_drill_failures(backup, page);
+    put_test_failures(backup, page);
 }
 
 void sr_restore_tests_page(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, struct sr_json *json)
 {
-    const Strongroom__OffsiteEntry *last = last_drilled(backup, target->name);
+    const Strongroom__OffsiteEntry *last = last_tested(backup, target->name);
     sr_json_begin(json, "drill", '{');
     sr_json_bool(json, "drilling",
-                 target->tests != NULL && sr_gauge_read(&target->tests->drilling) != 0);
+                 target->tests != NULL && sr_gauge_read(&target->tests->in_progress) != 0);
     if (last != NULL) {
         sr_json_number(json, "sequence", last->sequence);
         sr_json_bool(json, "good", last->proven);

@@ -73,11 +73,11 @@ struct sr_backup_job_metrics {
 };
 
 struct sr_restore_test_metrics {
-    struct sr_counter proven;  /* good tests by this node */
-    struct sr_counter adopted; /* results that came from other machines */
+    struct sr_counter passed;  /* good tests by this node */
+    struct sr_counter imported; /* results that came from other machines */
     struct sr_counter failed[SR_RESTORE_TEST_REASON_COUNT];
     struct sr_counter fetched_bytes;
-    struct sr_gauge drilling; /* 1: now */
+    struct sr_gauge in_progress; /* 1: now */
 };
 
 #endif

@@ -70,13 +70,13 @@ bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_part
 
 /* ---- The result of a restore test ---- */
 
-#define PROVERS_MAX (1 + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
+#define TESTERS_MAX (1 + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
 
 /* Who may sign results: the cluster, with its current and former keys, and machines with one of its
  * recovery keys. */
-static size_t list_provers(const Strongroom__OffsiteRecord *catalog,
+static size_t list_tester_keys(const Strongroom__OffsiteRecord *catalog,
                            const struct sr_backup_context *context,
-                           uint8_t keys[PROVERS_MAX][SR_SIGNING_BYTES])
+                           uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES])
 {
     size_t count = 0;
     memcpy(keys[count++], catalog->public_key.data, SR_SIGNING_BYTES);
@@ -84,28 +84,28 @@ static size_t list_provers(const Strongroom__OffsiteRecord *catalog,
         memcpy(keys[count++], catalog->former[i]->public_key.data, SR_SIGNING_BYTES);
     }
     for (size_t i = 0; i < context->recovery_count; i++) {
-        memcpy(keys[count++], context->recovery[i].proof, SR_SIGNING_BYTES);
+        memcpy(keys[count++], context->recovery[i].signing_key, SR_SIGNING_BYTES);
     }
     return count;
 }
 
-bool sr_place_is_our_proof(struct sr_target *target, const struct sr_object_parts *parts,
+bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_object_parts *parts,
                            const Strongroom__OffsiteRecord *catalog,
                            const struct sr_backup_context *context)
 {
-    uint8_t keys[PROVERS_MAX][SR_SIGNING_BYTES];
+    uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES];
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    Strongroom__Proof *proof = NULL;
+    Strongroom__Proof *result = NULL;
     struct sr_err ignored = {0};
     uint8_t *data = NULL;
     size_t size = 0;
-    size_t count = list_provers(catalog, context, keys);
-    sr_proof_name(parts->cluster_id, parts->sequence, name);
+    size_t count = list_tester_keys(catalog, context, keys);
+    sr_test_result_name(parts->cluster_id, parts->sequence, name);
     bool is =
         sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) == SR_OK &&
-        sr_proof_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &proof,
+        sr_test_result_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &result,
                       &ignored) == SR_OK;
-    strongroom__proof__free_unpacked(proof, NULL);
+    strongroom__proof__free_unpacked(result, NULL);
     sr_free(data);
     return is;
 }

@@ -36,7 +36,7 @@ bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_part
 
 /* Whether there is a result of a restore test for the full backup of @parts, signed by this cluster
  * or with one of its recovery keys. */
-bool sr_place_is_our_proof(struct sr_target *target, const struct sr_object_parts *parts,
+bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_object_parts *parts,
                            const Strongroom__OffsiteRecord *catalog,
                            const struct sr_backup_context *context);
 

@@ -92,7 +92,7 @@ static void list_entries(struct prune *prune)
                 .revision = entry->revision,
                 .begun_ms = entry->begun_ms,
                 .locked_until_ms = entry->locked_until_ms,
-                .proven = entry->proven,
+                .tested = entry->proven,
                 .failed = entry->drilled_ms > 0 && !entry->proven,
                 .missing_ms = entry->missing_ms,
             };
@@ -217,10 +217,10 @@ static void find_incrementals(struct prune *prune)
 /* ---- Both ---- */
 
 /* The newest backup with a good restore test. The catalogue keeps it even when it is missing. */
-static size_t last_proven(const struct prune *prune)
+static size_t last_tested(const struct prune *prune)
 {
     size_t at = prune->count;
-    while (at > 0 && !prune->list[at - 1].proven) {
+    while (at > 0 && !prune->list[at - 1].tested) {
         at--;
     }
     return at - 1; /* SIZE_MAX: there is none */
@@ -237,7 +237,7 @@ static bool announce(const struct prune *prune)
     gone.target = prune->job->config->name;
     gone.sequence = sequences;
     for (size_t i = 0; i < prune->count; i++) {
-        if (!prune->list[i].keep && i != last_proven(prune)) {
+        if (!prune->list[i].keep && i != last_tested(prune)) {
             sequences[gone.n_sequence++] = prune->list[i].sequence;
         }
     }

@@ -45,9 +45,9 @@ void prune_remove_backup(struct prune *prune, const struct sr_object_parts *part
     if (!is_ours(prune, parts)) {
         return;
     }
-    sr_proof_name(parts->cluster_id, parts->sequence, name);
+    sr_test_result_name(parts->cluster_id, parts->sequence, name);
     if (parts->kind == SR_ARCHIVE_FULL &&
-        sr_place_is_our_proof(prune->job->target, parts, prune->catalog, prune->job->context) &&
+        sr_prefix_is_own_test_result(prune->job->target, parts, prune->catalog, prune->job->context) &&
         !remove_object(prune, name)) {
         return;
     }

@@ -30,12 +30,12 @@ static bool is_decided(enum sr_api_error error)
            error == SR_API_STOPPED;
 }
 
-bool restore_test_publish(struct restore_test_job *job, const Strongroom__OffsiteProven *proven)
+bool restore_test_publish(struct restore_test_job *job, const Strongroom__OffsiteProven *outcome)
 {
     union {
         const Strongroom__OffsiteProven *in;
         Strongroom__OffsiteProven *out;
-    } cast = {.in = proven}; /* protobuf-c has no const, and does not write when it packs */
+    } cast = {.in = outcome}; /* protobuf-c has no const, and does not write when it packs */
     const struct sr_restore_tests *tests = job->tests;
     enum sr_api_error error = SR_API_STOPPED;
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
@@ -51,7 +51,7 @@ bool restore_test_publish(struct restore_test_job *job, const Strongroom__Offsit
     if (error != SR_API_NONE && !atomic_load(&tests->stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_RECORD], 1);
         sr_log(SR_LOG_WARN, "offsite", "the result of a drill is not taken",
-               "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, proven->sequence,
+               "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, outcome->sequence,
                sr_api_error_text(error));
     }
     return error == SR_API_NONE;
@@ -64,55 +64,55 @@ static bool equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
     return a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
 }
 
-/* Whether @proof is about @entry, and newer than what is known. */
+/* Whether @result is about @entry, and newer than what is known. */
 static bool is_news(const struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
-                    const Strongroom__Proof *proof)
+                    const Strongroom__Proof *result)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t now_ms = options->env.wall_ms(options->env.arg);
-    return proof->sequence == entry->sequence && equal(&proof->archive_id, &entry->archive_id) &&
-           equal(&proof->manifest_sha256, &entry->manifest_sha256) &&
-           strcmp(proof->target, job->config->name) == 0 && proof->ended_ms > entry->drilled_ms &&
-           proof->ended_ms <= now_ms + AHEAD_MS;
+    return result->sequence == entry->sequence && equal(&result->archive_id, &entry->archive_id) &&
+           equal(&result->manifest_sha256, &entry->manifest_sha256) &&
+           strcmp(result->target, job->config->name) == 0 && result->ended_ms > entry->drilled_ms &&
+           result->ended_ms <= now_ms + AHEAD_MS;
 }
 
 static bool enter_result(struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
-                         const Strongroom__Proof *proof)
+                         const Strongroom__Proof *result)
 {
-    Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
-    proven.target = job->config->name;
-    proven.sequence = entry->sequence;
-    proven.archive_id = entry->archive_id;
-    proven.now_ms = proof->ended_ms;
-    proven.duration_ms = proof->ended_ms > proof->begun_ms ? proof->ended_ms - proof->begun_ms : 0;
-    proven.good = proof->good;
-    proven.reason = proof->reason;
-    if (!restore_test_publish(job, &proven)) {
+    Strongroom__OffsiteProven outcome = STRONGROOM__OFFSITE_PROVEN__INIT;
+    outcome.target = job->config->name;
+    outcome.sequence = entry->sequence;
+    outcome.archive_id = entry->archive_id;
+    outcome.now_ms = result->ended_ms;
+    outcome.duration_ms = result->ended_ms > result->begun_ms ? result->ended_ms - result->begun_ms : 0;
+    outcome.good = result->good;
+    outcome.reason = result->reason;
+    if (!restore_test_publish(job, &outcome)) {
         return false;
     }
-    sr_count(&job->metrics.adopted, 1);
-    sr_log(proof->good ? SR_LOG_INFO : SR_LOG_ERROR, "offsite", "took over the result of a drill",
+    sr_count(&job->metrics.imported, 1);
+    sr_log(result->good ? SR_LOG_INFO : SR_LOG_ERROR, "offsite", "took over the result of a drill",
            "target=%s sequence=%" PRIu64 " by=\"%s\" good=%s reason=\"%s\"", job->config->name,
-           entry->sequence, proof->prover, proof->good ? "true" : "false", proof->reason);
+           entry->sequence, result->prover, result->good ? "true" : "false", result->reason);
     return true;
 }
 
-bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
+bool restore_test_import(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__OffsiteEntry *entry)
 {
     const struct sr_restore_tests *tests = job->tests;
     struct sr_err err = {0};
-    Strongroom__Proof *proof = NULL;
+    Strongroom__Proof *result = NULL;
     char name[SR_OBJECT_NAME_BYTES_MAX];
     uint8_t *data = NULL;
     size_t size = 0;
-    sr_proof_name(job->place, entry->sequence, name);
+    sr_test_result_name(job->place, entry->sequence, name);
     int status = sr_target_get_bytes(job->target, name, RESULT_BYTES_MAX, &data, &size, &err);
     if (status != SR_OK) {
         return false;
     }
-    status = sr_proof_open((struct sr_bytes){data, size}, job->place, tests->proof_keys,
-                           tests->proof_key_count, &proof, &err);
+    status = sr_test_result_open((struct sr_bytes){data, size}, job->place, tests->tester_keys,
+                           tests->tester_key_count, &result, &err);
     sr_free(data);
     if (status != SR_OK) {
         /* A result from before a member was removed has an old key, which that member knows. It was
@@ -124,9 +124,9 @@ bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRe
                err.text);
         return false;
     }
-    bool adopted = is_news(job, entry, proof) && enter_result(job, entry, proof);
-    strongroom__proof__free_unpacked(proof, NULL);
-    return adopted;
+    bool imported = is_news(job, entry, result) && enter_result(job, entry, result);
+    strongroom__proof__free_unpacked(result, NULL);
+    return imported;
 }
 
 /* ---- All of a target ---- */
@@ -149,13 +149,13 @@ static int each_result(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
-void restore_test_take_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
+void restore_test_import_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
 {
     const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct found found = {.prefix = prefix};
-    sr_proof_name(job->place, 0, prefix);
+    sr_test_result_name(job->place, 0, prefix);
     *(strrchr(prefix, '/') + 1) = 0;
     if (sr_target_list(job->target, prefix, each_result, &found, &err) != SR_OK) {
         return; /* the backup jobs report what is wrong with the target */
@@ -165,7 +165,7 @@ void restore_test_take_all(struct restore_test_job *job, const Strongroom__Offsi
         const Strongroom__OffsiteEntry *entry =
             sr_backup_entry(catalog, job->config->name, found.sequences[i]);
         if (entry != NULL && (!entry->proven || entry == newest)) {
-            (void)restore_test_take(job, catalog, entry);
+            (void)restore_test_import(job, catalog, entry);
         }
     }
 }

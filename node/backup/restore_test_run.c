@@ -62,42 +62,42 @@ static void put_off(struct restore_test_job *job, enum sr_restore_test_reason re
 /* ---- The result ---- */
 
 static void publish_result(struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
-                           const struct sr_restore_test_result *tested)
+                           const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *said = &tested->said;
+    const Strongroom__Proof *said = &result->said;
     struct sr_err err = {0};
-    Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
-    if (sr_restore_test_result_put(tested, job->target, &err) != SR_OK &&
+    Strongroom__OffsiteProven outcome = STRONGROOM__OFFSITE_PROVEN__INIT;
+    if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
         !atomic_load(&job->tests->stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_PROOF], 1);
         sr_log(SR_LOG_WARN, "offsite", "the result of a drill cannot be put, ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
                err.text);
     }
-    proven.target = job->config->name;
-    proven.sequence = entry->sequence;
-    proven.archive_id = entry->archive_id;
-    proven.now_ms = said->ended_ms;
-    proven.duration_ms = said->ended_ms > said->begun_ms ? said->ended_ms - said->begun_ms : 0;
-    proven.good = said->good;
-    proven.reason = said->reason;
-    if (restore_test_publish(job, &proven)) {
+    outcome.target = job->config->name;
+    outcome.sequence = entry->sequence;
+    outcome.archive_id = entry->archive_id;
+    outcome.now_ms = said->ended_ms;
+    outcome.duration_ms = said->ended_ms > said->begun_ms ? said->ended_ms - said->begun_ms : 0;
+    outcome.good = said->good;
+    outcome.reason = said->reason;
+    if (restore_test_publish(job, &outcome)) {
         job->failures_in_row = 0;
     } else {
         rest(job); /* the next attempt reads the proof, if it was stored */
     }
 }
 
-static void note(struct restore_test_job *job, const struct sr_restore_test_result *tested)
+static void note(struct restore_test_job *job, const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *said = &tested->said;
+    const Strongroom__Proof *said = &result->said;
     sr_count(&job->metrics.fetched_bytes, said->bytes);
     if (said->good) {
-        sr_count(&job->metrics.proven, 1);
+        sr_count(&job->metrics.passed, 1);
         sr_log(SR_LOG_INFO, "offsite", "a drill restored a snapshot",
                "target=%s sequence=%" PRIu64 " revision=%" PRId64 " versions=%" PRIu64
                " bytes=%" PRIu64 " duration_ms=%" PRIu64,
-               job->config->name, said->sequence, said->revision, tested->versions, said->bytes,
+               job->config->name, said->sequence, said->revision, result->versions, said->bytes,
                said->ended_ms > said->begun_ms ? said->ended_ms - said->begun_ms : 0);
     } else {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_BAD], 1);
@@ -134,7 +134,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRe
         .disk_reserve_bytes = options->disk_reserve_bytes,
         .state_bytes = (uint64_t)sr_gauge_read(&sr_store_metrics(options->store)->in_use_bytes),
         .signing_seed = secret->signing_seed,
-        .prover = options->member_name,
+        .tester = options->member_name,
         .wall_ms = options->env.wall_ms,
         .arg = options->env.arg,
         .stop = &tests->stopping,
@@ -158,8 +158,8 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRec
                       const Strongroom__OffsiteEntry *entry)
 {
     struct sr_err err = {0};
-    struct sr_restore_test_result *tested = NULL;
-    if (restore_test_take(job, catalog, entry)) {
+    struct sr_restore_test_result *result = NULL;
+    if (restore_test_import(job, catalog, entry)) {
         return;
     }
     struct sr_subjects *subjects = sr_store_subjects(job->tests->options.store);
@@ -168,15 +168,15 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRec
         sr_subjects_take_back(subjects);
         return;
     }
-    sr_gauge_set(&job->metrics.drilling, 1);
-    int status = test_backup(job, catalog, entry, &tested, &err);
-    sr_gauge_set(&job->metrics.drilling, 0);
+    sr_gauge_set(&job->metrics.in_progress, 1);
+    int status = test_backup(job, catalog, entry, &result, &err);
+    sr_gauge_set(&job->metrics.in_progress, 0);
     sr_subjects_take_back(subjects);
     if (status == SR_OK) {
-        note(job, tested);
-        publish_result(job, entry, tested);
+        note(job, result);
+        publish_result(job, entry, result);
     } else if (!atomic_load(&job->tests->stopping)) {
         put_off(job, reason_of(status), err.text);
     }
-    sr_restore_test_result_close(tested);
+    sr_restore_test_result_close(result);
 }

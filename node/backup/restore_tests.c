@@ -62,12 +62,12 @@ static uint64_t patience_ns(const struct restore_test_job *job,
                             const Strongroom__OffsiteEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
-    const Strongroom__OffsiteEntry *proven = sr_backup_newest(catalog, job->config->name, true);
+    const Strongroom__OffsiteEntry *tested = sr_backup_newest(catalog, job->config->name, true);
     uint64_t backed_up_ms =
         newest->ended_ms > newest->begun_ms ? newest->ended_ms - newest->begun_ms : 0;
-    uint64_t drilled_ms = proven == NULL ? 0 : proven->drill_duration_ms;
+    uint64_t test_ms = tested == NULL ? 0 : tested->drill_duration_ms;
     uint64_t least_ns = PATIENCE * timeout_ns(job->tests);
-    uint64_t patience = least_ns + 4 * (backed_up_ms + drilled_ms) * UINT64_C(1000000);
+    uint64_t patience = least_ns + 4 * (backed_up_ms + test_ms) * UINT64_C(1000000);
     patience += patience / 8 * (options->member_id % 8);
     return rank == SR_RANK_LEADER ? 2 * patience : patience;
 }
@@ -123,7 +123,7 @@ static void look_for_results(struct restore_test_job *job, const Strongroom__Off
     note_newest(job, newest);
     if (are_results_due(job, newest)) {
         job->results_ns = now_ns(tests);
-        restore_test_take_all(job, catalog);
+        restore_test_import_all(job, catalog);
     } else if (is_due(job, catalog, newest, rank)) {
         restore_test_run(job, catalog, newest);
     }
@@ -139,7 +139,7 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
             return;
         }
         if (catalog->public_key.len == SR_SIGNING_BYTES) {
-            memcpy(tests->proof_keys[0], catalog->public_key.data, SR_SIGNING_BYTES);
+            memcpy(tests->tester_keys[0], catalog->public_key.data, SR_SIGNING_BYTES);
             look_for_results(&tests->jobs[i], catalog);
         }
         strongroom__offsite_record__free_unpacked(catalog, NULL);
@@ -214,14 +214,14 @@ void sr_restore_tests_stop(struct sr_restore_tests *tests)
 static int read_keys(struct sr_restore_tests *tests, struct sr_err *err)
 {
     const struct sr_config_backup *config = tests->options.config;
-    tests->proof_key_count = 1; /* the cluster's key, which the record has */
+    tests->tester_key_count = 1; /* the cluster's key, which the record has */
     for (unsigned i = 0; i < config->recovery_keys_count; i++) {
         struct sr_recovery_public key;
         int status = sr_recovery_public_read(config->recovery_keys[i], &key, err);
         if (status != SR_OK) {
             return status;
         }
-        memcpy(tests->proof_keys[tests->proof_key_count++], key.proof, SR_SIGNING_BYTES);
+        memcpy(tests->tester_keys[tests->tester_key_count++], key.signing_key, SR_SIGNING_BYTES);
     }
     return SR_OK;
 }

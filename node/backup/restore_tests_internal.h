@@ -33,8 +33,8 @@ struct restore_test_job {
 
 struct sr_restore_tests {
     struct sr_restore_tests_options options;
-    uint8_t proof_keys[SR_RECOVERY_KEYS_MAX + 1][SR_SIGNING_BYTES]; /* first the cluster's */
-    size_t proof_key_count;
+    uint8_t tester_keys[SR_RECOVERY_KEYS_MAX + 1][SR_SIGNING_BYTES]; /* first the cluster's */
+    size_t tester_key_count;
     char path[PATH_MAX]; /* of the scratch directory */
     struct restore_test_job jobs[SR_BACKUP_TARGETS_MAX];
     unsigned job_count;
@@ -53,13 +53,13 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRec
 
 /* restore_test_results.c: if the target has a result for @entry that is newer than what is known,
  * enter it into the catalogue. Returns whether it did. */
-bool restore_test_take(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
+bool restore_test_import(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__OffsiteEntry *entry);
 /* Do this for all full backups of the target that may have a new result. */
-void restore_test_take_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog);
+void restore_test_import_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog);
 
-/* Propose @proven until the cluster has decided. False: it was refused, or the outcome is not
+/* Propose @outcome until the cluster has decided. False: it was refused, or the outcome is not
  * known. */
-bool restore_test_publish(struct restore_test_job *job, const Strongroom__OffsiteProven *proven);
+bool restore_test_publish(struct restore_test_job *job, const Strongroom__OffsiteProven *outcome);
 
 #endif

@@ -82,17 +82,17 @@ static void keep_last(struct sr_retained *list, size_t count, unsigned wanted)
 {
     size_t good = 0;
     size_t all = 0;
-    bool proven = false;
+    bool tested = false;
     for (size_t i = count; i > 0; i--) {
         struct sr_retained *one = &list[i - 1];
         if (one->missing_ms != 0) {
             continue;
         }
-        bool last_proven = one->proven && !proven;
-        proven = proven || one->proven;
+        bool last_tested = one->tested && !tested;
+        tested = tested || one->tested;
         good += one->failed ? 0 : 1;
         all++;
-        one->keep = (one->failed ? all : good) <= wanted || last_proven;
+        one->keep = (one->failed ? all : good) <= wanted || last_tested;
     }
 }
 
@@ -103,7 +103,7 @@ static struct sr_retained *best_of(struct sr_retained *list, size_t first, size_
     for (size_t i = end; i > first; i--) {
         struct sr_retained *one = &list[i - 1];
         if (one->missing_ms == 0 &&
-            (best == NULL || (best->failed && !one->failed) || (!best->proven && one->proven))) {
+            (best == NULL || (best->failed && !one->failed) || (!best->tested && one->tested))) {
             best = one;
         }
     }
@@ -242,10 +242,10 @@ size_t sr_retention_decide(const struct sr_config_backup *config, struct sr_reta
 
 /* The revision of the newest full backup with a good restore test; while there is none, of the
  * oldest. */
-static int64_t proven_revision(const struct sr_retained *list, size_t count)
+static int64_t tested_revision(const struct sr_retained *list, size_t count)
 {
     for (size_t i = count; i > 0; i--) {
-        if (list[i - 1].proven && list[i - 1].missing_ms == 0) {
+        if (list[i - 1].tested && list[i - 1].missing_ms == 0) {
             return list[i - 1].revision;
         }
     }
@@ -256,9 +256,9 @@ int64_t sr_retention_incremental_bound(const struct sr_config_backup *config, co
                              size_t count, uint64_t now_ms)
 {
     size_t base = find_base(config, list, count, now_ms);
-    int64_t proven = proven_revision(list, count);
+    int64_t tested = tested_revision(list, count);
     if (base == count) {
         return 0;
     }
-    return list[base].revision < proven ? list[base].revision : proven;
+    return list[base].revision < tested ? list[base].revision : tested;
 }

@@ -16,7 +16,7 @@
 #include "storage/keys/signed.h"
 
 #define MANIFEST_LABEL "strongroom manifest 1"
-#define PROOF_LABEL    "strongroom proof 1"
+#define TEST_RESULT_LABEL    "strongroom proof 1"
 
 /* protobuf-c has no const, but only reads what it packs. */
 static ProtobufCBinaryData lend(const uint8_t *bytes, size_t size)
@@ -316,17 +316,17 @@ void sr_manifest_free(struct sr_manifest *manifest)
 
 /* ---- Proofs ---- */
 
-int sr_proof_sign(const Strongroom__Proof *proof, const uint8_t seed[SR_SIGNING_BYTES],
+int sr_test_result_sign(const Strongroom__Proof *result, const uint8_t seed[SR_SIGNING_BYTES],
                   struct sr_buf *ret_file, struct sr_err *err)
 {
-    int status = sr_proof_validate(proof, err);
+    int status = sr_test_result_validate(result, err);
     if (status == SR_OK) {
-        status = sign(PROOF_LABEL, &proof->base, seed, ret_file, err);
+        status = sign(TEST_RESULT_LABEL, &result->base, seed, ret_file, err);
     }
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "sign a proof");
 }
 
-static int check_prover(const uint8_t key[SR_SIGNING_BYTES],
+static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
                         const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
                         struct sr_err *err)
 {
@@ -341,36 +341,36 @@ static int check_prover(const uint8_t key[SR_SIGNING_BYTES],
                       by);
 }
 
-static int unpack_proof(struct sr_bytes payload, uint64_t cluster_id, Strongroom__Proof **ret,
+static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Strongroom__Proof **ret,
                         struct sr_err *err)
 {
     int status = sr_message_check(&strongroom__proof__descriptor, payload.data, payload.size, err);
-    Strongroom__Proof *proof =
+    Strongroom__Proof *result =
         status == SR_OK ? strongroom__proof__unpack(NULL, payload.size, payload.data) : NULL;
-    if (proof == NULL) {
+    if (result == NULL) {
         return sr_err_set(err, SR_CORRUPT, "impossible: what is signed is no proof");
     }
-    status = proof->base.n_unknown_fields > 0
+    status = result->base.n_unknown_fields > 0
                  ? sr_err_set(err, SR_FORMAT, "it has a field that this version does not know")
-                 : sr_proof_validate(proof, err);
+                 : sr_test_result_validate(result, err);
     if (status == SR_INVALID) {
         status = SR_CORRUPT;
         (void)sr_err_prefix(err, "impossible");
     }
-    if (status == SR_OK && cluster_id != 0 && proof->cluster_id != cluster_id) {
+    if (status == SR_OK && cluster_id != 0 && result->cluster_id != cluster_id) {
         status = sr_err_set(err, SR_REFUSED,
                             "foreign: it is of cluster %016" PRIx64 ", not of %016" PRIx64,
-                            proof->cluster_id, cluster_id);
+                            result->cluster_id, cluster_id);
     }
     if (status != SR_OK) {
-        strongroom__proof__free_unpacked(proof, NULL);
+        strongroom__proof__free_unpacked(result, NULL);
         return status;
     }
-    *ret = proof;
+    *ret = result;
     return SR_OK;
 }
 
-int sr_proof_open(struct sr_bytes file, uint64_t cluster_id,
+int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
                   const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
                   Strongroom__Proof **ret, struct sr_err *err)
 {
@@ -378,12 +378,12 @@ int sr_proof_open(struct sr_bytes file, uint64_t cluster_id,
     uint8_t *payload = NULL;
     size_t size = 0;
     struct sr_err local = {0};
-    int status = sr_signed_open(PROOF_LABEL, file, &payload, &size, key, &local);
+    int status = sr_signed_open(TEST_RESULT_LABEL, file, &payload, &size, key, &local);
     if (status == SR_OK) {
-        status = check_prover(key, keys, key_count, &local);
+        status = check_tester(key, keys, key_count, &local);
     }
     if (status == SR_OK) {
-        status = unpack_proof((struct sr_bytes){payload, size}, cluster_id, ret, &local);
+        status = unpack_test_result((struct sr_bytes){payload, size}, cluster_id, ret, &local);
     }
     sr_free(payload);
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "proof: %.480s", local.text);

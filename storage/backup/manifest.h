@@ -49,7 +49,7 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
 void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                       char ret_prefix[SR_OBJECT_NAME_BYTES_MAX]);
 /* CLUSTERID16HEX/proofs/SEQUENCE10.srp */
-void sr_proof_name(uint64_t cluster_id, uint64_t sequence, char ret_name[SR_OBJECT_NAME_BYTES_MAX]);
+void sr_test_result_name(uint64_t cluster_id, uint64_t sequence, char ret_name[SR_OBJECT_NAME_BYTES_MAX]);
 
 struct sr_object_parts {
     uint64_t cluster_id;
@@ -154,12 +154,12 @@ int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_m
 
 /* ---- Proofs ---- */
 
-int sr_proof_sign(const Strongroom__Proof *proof, const uint8_t seed[SR_SIGNING_BYTES],
+int sr_test_result_sign(const Strongroom__Proof *result, const uint8_t seed[SR_SIGNING_BYTES],
                   struct sr_buf *ret_file, struct sr_err *err);
 /* Check and unpack @file. Free the result with strongroom__proof__free_unpacked(*ret, NULL). The
  * proof must belong to @cluster_id (0: any). One of the @key_count keys must have signed it: the
  * cluster's, or one of its recovery keys. SR_CORRUPT, SR_REFUSED, SR_FORMAT, SR_CRYPTO. */
-int sr_proof_open(struct sr_bytes file, uint64_t cluster_id,
+int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
                   const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
                   Strongroom__Proof **ret, struct sr_err *err);
 

@@ -210,21 +210,21 @@ int sr_manifest_validate(const Strongroom__Manifest *manifest, struct sr_err *er
     return status == SR_OK ? check_former(manifest, err) : status;
 }
 
-int sr_proof_validate(const Strongroom__Proof *proof, struct sr_err *err)
+int sr_test_result_validate(const Strongroom__Proof *result, struct sr_err *err)
 {
-    int status = check_format(proof->format, proof->incompatible, err);
+    int status = check_format(result->format, result->incompatible, err);
     if (status != SR_OK) {
         return status;
     }
-    if (!is_name(proof->target, SR_BACKUP_NAME_BYTES_MAX) || !is_text(proof->prover) ||
-        !is_text(proof->reason) || proof->cluster_id == 0 || proof->sequence == 0) {
+    if (!is_name(result->target, SR_BACKUP_NAME_BYTES_MAX) || !is_text(result->prover) ||
+        !is_text(result->reason) || result->cluster_id == 0 || result->sequence == 0) {
         return wrong(err, "it does not say what was proven, and by whom");
     }
-    if (proof->archive_id.len != SR_ARCHIVE_ID_BYTES || !is_hash(&proof->manifest_sha256) ||
-        !is_hash_or_none(&proof->state_hash)) {
+    if (result->archive_id.len != SR_ARCHIVE_ID_BYTES || !is_hash(&result->manifest_sha256) ||
+        !is_hash_or_none(&result->state_hash)) {
         return wrong(err, "a hash or an id is missing or has a wrong length");
     }
-    if (proof->begun_ms > proof->ended_ms || (!proof->good && proof->reason[0] == 0)) {
+    if (result->begun_ms > result->ended_ms || (!result->good && result->reason[0] == 0)) {
         return wrong(err, "it ended before it began, or failed without a reason");
     }
     return SR_OK;

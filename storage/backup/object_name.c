@@ -48,7 +48,7 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
     (void)stpcpy(at, type == SR_OBJECT_ARCHIVE ? ".sra" : ".srm");
 }
 
-void sr_proof_name(uint64_t cluster_id, uint64_t sequence, char ret_name[SR_OBJECT_NAME_BYTES_MAX])
+void sr_test_result_name(uint64_t cluster_id, uint64_t sequence, char ret_name[SR_OBJECT_NAME_BYTES_MAX])
 {
     (void)snprintf(ret_name, SR_OBJECT_NAME_BYTES_MAX, "%016" PRIx64 "/proofs/%010" PRIu64 ".srp",
                    cluster_id, sequence);

@@ -39,7 +39,7 @@ struct sr_restore_test_options {
     uint64_t disk_reserve_bytes; /* to keep free; below it, SR_NO_SPACE */
     uint64_t state_bytes;        /* the usual size of the state on disk; 0: not known */
     const uint8_t *signing_seed; /* of the proof */
-    const char *prover;
+    const char *tester;
     uint64_t (*wall_ms)(void *arg);
     void *arg;
     const atomic_bool *stop; /* stop soon, with SR_CLOSED; NULL: never */
@@ -50,11 +50,11 @@ struct sr_restore_test_options {
 
 struct sr_restore_test_result {
     Strongroom__Proof said;
-    struct sr_buf file; /* the signed result, to store under sr_proof_name */
+    struct sr_buf file; /* the signed result, to store under sr_test_result_name */
     /* What @said points into. */
     char target_name[SR_MANIFEST_TEXT_CHARS_MAX + 1];
     char reason[SR_MANIFEST_TEXT_CHARS_MAX + 1];
-    char prover[SR_MANIFEST_TEXT_CHARS_MAX + 1];
+    char tester[SR_MANIFEST_TEXT_CHARS_MAX + 1];
     uint8_t archive_id[SR_ARCHIVE_ID_BYTES];
     uint8_t manifest_sha256[SR_MANIFEST_HASH_BYTES];
     uint8_t state_hash[32];
@@ -69,11 +69,11 @@ struct sr_restore_test_result {
  * SR_CLOSED. */
 int sr_restore_test(const struct sr_restore_test_options *options,
                     struct sr_restore_test_result **ret, struct sr_err *err);
-void sr_restore_test_result_close(struct sr_restore_test_result *tested); /* NULL is fine */
+void sr_restore_test_result_close(struct sr_restore_test_result *result); /* NULL is fine */
 
 /* Store the result at the target, beside the manifest. It replaces an earlier one. Fails as
  * sr_target_put_bytes. */
-int sr_restore_test_result_put(const struct sr_restore_test_result *tested,
+int sr_restore_test_result_put(const struct sr_restore_test_result *result,
                                struct sr_target *target, struct sr_err *err);
 
 #endif

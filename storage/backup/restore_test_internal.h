@@ -10,9 +10,9 @@
 #include "storage/backup/restore_test.h"
 #include "storage/backup/stage.h"
 
-struct testing {
+struct test_run {
     const struct sr_restore_test_options *options;
-    struct sr_restore_test_result *tested;
+    struct sr_restore_test_result *result;
     struct sr_plan *plan;
     struct sr_fetch fetch;
     char fetched[PATH_MAX];
@@ -27,8 +27,8 @@ struct testing {
 /* ---- restore_test_place.c ---- */
 
 /* Check that the disk has room for the archives of the plan and their state. */
-int sr_restore_test_check_room(struct testing *testing, struct sr_err *err);
-/* Make the directories and the keyring of @testing. */
-int sr_restore_test_make_place(struct testing *testing, struct sr_err *err);
+int sr_restore_test_check_space(struct test_run *test_run, struct sr_err *err);
+/* Make the directories and the keyring of @test_run. */
+int sr_restore_test_make_workdir(struct test_run *test_run, struct sr_err *err);
 
 #endif

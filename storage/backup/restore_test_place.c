@@ -17,14 +17,14 @@
 /* An archive and its restored state take at least this many times its size. */
 #define ROOM_FACTOR 3
 
-int sr_restore_test_check_room(struct testing *testing, struct sr_err *err)
+int sr_restore_test_check_space(struct test_run *test_run, struct sr_err *err)
 {
-    const struct sr_restore_test_options *options = testing->options;
-    const struct sr_plan *plan = testing->plan;
+    const struct sr_restore_test_options *options = test_run->options;
+    const struct sr_plan *plan = test_run->plan;
     uint64_t wanted = 0;
     uint64_t there = 0;
     int status =
-        sr_fetch_room(&testing->fetch, plan->steps, plan->step_count, &wanted, &there, err);
+        sr_fetch_room(&test_run->fetch, plan->steps, plan->step_count, &wanted, &there, err);
     uint64_t restored = (ROOM_FACTOR - 1) * wanted;
     wanted += restored > options->state_bytes ? restored : options->state_bytes;
     wanted += options->disk_reserve_bytes;
@@ -53,36 +53,36 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
 
 /* Encrypt the restored state with new keys. They exist only in memory and below @work, wrapped by a
  * key that is forgotten at once. */
-static int make_keyring(struct testing *testing, struct sr_err *err)
+static int make_keyring(struct test_run *test_run, struct sr_err *err)
 {
     uint8_t kek[SR_KEY_BYTES];
     sr_random_bytes(kek, sizeof(kek));
-    sr_random_bytes(&testing->cluster_id, sizeof(testing->cluster_id));
-    sr_random_bytes(&testing->member_id, sizeof(testing->member_id));
-    testing->cluster_id |= 1;
-    testing->member_id |= 1;
+    sr_random_bytes(&test_run->cluster_id, sizeof(test_run->cluster_id));
+    sr_random_bytes(&test_run->member_id, sizeof(test_run->member_id));
+    test_run->cluster_id |= 1;
+    test_run->member_id |= 1;
     int status =
-        sr_keyring_create(testing->keyring_path, kek, testing->cluster_id, testing->member_id, err);
+        sr_keyring_create(test_run->keyring_path, kek, test_run->cluster_id, test_run->member_id, err);
     if (status == SR_OK) {
-        status = sr_keyring_open(testing->keyring_path, kek, testing->cluster_id,
-                                 testing->member_id, &testing->keyring, err);
+        status = sr_keyring_open(test_run->keyring_path, kek, test_run->cluster_id,
+                                 test_run->member_id, &test_run->keyring, err);
     }
     explicit_bzero(kek, sizeof(kek));
     return status;
 }
 
-int sr_restore_test_make_place(struct testing *testing, struct sr_err *err)
+int sr_restore_test_make_workdir(struct test_run *test_run, struct sr_err *err)
 {
-    const char *work = testing->options->work;
+    const char *work = test_run->options->work;
     int status = SR_OK;
-    if ((status = join_path(testing->fetched, work, "fetched", err)) != SR_OK ||
-        (status = join_path(testing->state, work, "state", err)) != SR_OK ||
-        (status = join_path(testing->keyring_path, work, "keyring", err)) != SR_OK ||
-        (status = sr_copy_remove_slowly(work, testing->options->stop, err)) != SR_OK ||
+    if ((status = join_path(test_run->fetched, work, "fetched", err)) != SR_OK ||
+        (status = join_path(test_run->state, work, "state", err)) != SR_OK ||
+        (status = join_path(test_run->keyring_path, work, "keyring", err)) != SR_OK ||
+        (status = sr_copy_remove_slowly(work, test_run->options->stop, err)) != SR_OK ||
         (status = make_dir(work, err)) != SR_OK ||
-        (status = make_dir(testing->fetched, err)) != SR_OK ||
-        (status = make_dir(testing->state, err)) != SR_OK) {
+        (status = make_dir(test_run->fetched, err)) != SR_OK ||
+        (status = make_dir(test_run->state, err)) != SR_OK) {
         return status;
     }
-    return make_keyring(testing, err);
+    return make_keyring(test_run, err);
 }

@@ -129,7 +129,7 @@ static int compare_hash(const struct staging *staging, struct sr_stage_result *r
                           "the state hash is another one than the manifest of %s says",
                           said->object);
     }
-    result->state_hash_is_proven = true;
+    result->state_hash_is_verified = true;
     memcpy(result->keyed_state, staging->info.keyed_state, sizeof(result->keyed_state));
     return SR_OK;
 }

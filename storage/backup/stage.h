@@ -42,7 +42,7 @@ struct sr_stage_result {
     struct sr_staged_result staged;
     /* The restored state has the hash that the last manifest names. False: the plan stops inside
      * its last archive, or the manifest has no hash. A different hash is a failure. */
-    bool state_hash_is_proven;
+    bool state_hash_is_verified;
     uint8_t keyed_state[32]; /* if proven: as in that manifest. Unlike the plain hash, it may be
                                 shown */
 };

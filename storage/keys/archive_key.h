@@ -69,14 +69,14 @@ bool sr_is_fingerprint(const char *text);
 
 struct sr_recovery_public {
     uint8_t x25519[32];
-    uint8_t proof[SR_SIGNING_BYTES]; /* the Ed25519 public key that checks proofs */
+    uint8_t signing_key[SR_SIGNING_BYTES]; /* the Ed25519 public key that checks proofs */
     uint8_t id[SR_KEY_ID_BYTES];     /* of the two keys together */
 };
 
 struct sr_recovery_private {
     uint8_t root[32];
     uint8_t x25519[32];
-    uint8_t proof_seed[SR_SIGNING_BYTES];
+    uint8_t signing_seed[SR_SIGNING_BYTES];
     struct sr_recovery_public public_half;
 };
 

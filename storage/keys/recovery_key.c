@@ -29,7 +29,7 @@
 #define PUBLIC_WORD    "strongroom-recovery-public-1"
 #define PRIVATE_WORD   "strongroom-recovery-private-1"
 #define X25519_LABEL   "strongroom recovery x25519"
-#define PROOF_LABEL    "strongroom recovery proof"
+#define SIGNING_LABEL    "strongroom recovery proof"
 #define ID_LABEL       "strongroom recovery key id"
 
 #define CHECKSUM_BYTES 4
@@ -59,7 +59,7 @@ static int public_id(struct sr_recovery_public *key, struct sr_err *err)
     uint8_t both[PUBLIC_BYTES];
     uint8_t digest[SR_SHA256_BYTES];
     memcpy(both, key->x25519, 32);
-    memcpy(both + 32, key->proof, SR_SIGNING_BYTES);
+    memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
     int status = labelled(ID_LABEL, (struct sr_bytes){both, sizeof(both)}, digest, err);
     if (status == SR_OK) {
         memcpy(key->id, digest, SR_KEY_ID_BYTES);
@@ -96,13 +96,13 @@ static int derive_halves(struct sr_recovery_private *key, struct sr_err *err)
     struct sr_bytes none = {0};
     int status = sr_hkdf(root, none, sr_bytes_of(X25519_LABEL), key->x25519, err);
     if (status == SR_OK) {
-        status = sr_hkdf(root, none, sr_bytes_of(PROOF_LABEL), key->proof_seed, err);
+        status = sr_hkdf(root, none, sr_bytes_of(SIGNING_LABEL), key->signing_seed, err);
     }
     if (status == SR_OK) {
         status = sr_x25519_public(key->x25519, key->public_half.x25519, err);
     }
     if (status == SR_OK) {
-        status = sr_ed25519_public(key->proof_seed, key->public_half.proof, err);
+        status = sr_ed25519_public(key->signing_seed, key->public_half.signing_key, err);
     }
     return status == SR_OK ? public_id(&key->public_half, err) : status;
 }
@@ -158,7 +158,7 @@ void sr_recovery_public_format(const struct sr_recovery_public *key,
 {
     uint8_t both[PUBLIC_BYTES];
     memcpy(both, key->x25519, 32);
-    memcpy(both + 32, key->proof, SR_SIGNING_BYTES);
+    memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
     format(PUBLIC_WORD, (struct sr_bytes){both, sizeof(both)}, ret_text);
 }
 
@@ -248,7 +248,7 @@ int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_p
         return status;
     }
     memcpy(key.x25519, both, 32);
-    memcpy(key.proof, both + 32, SR_SIGNING_BYTES);
+    memcpy(key.signing_key, both + 32, SR_SIGNING_BYTES);
     status = public_id(&key, err);
     if (status == SR_OK) {
         *ret = key;

@@ -9,7 +9,7 @@
 #include "storage/state/backup_draft.h"
 
 /* The newest proven snapshot of @target, which must survive for a disaster. 0: there is none. */
-static uint64_t last_proven(const struct sr_backup_draft *draft, const char *target)
+static uint64_t last_tested(const struct sr_backup_draft *draft, const char *target)
 {
     uint64_t sequence = 0;
     for (size_t i = 0; i < draft->catalog.n_entry; i++) {
@@ -74,8 +74,8 @@ static void prune_incrementals(struct sr_backup_draft *draft, const Strongroom__
 enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
                                   const Strongroom__OffsitePrune *prune)
 {
-    uint64_t proven = last_proven(draft, prune->target);
-    if (proven != 0 && is_listed(prune, proven)) {
+    uint64_t tested = last_tested(draft, prune->target);
+    if (tested != 0 && is_listed(prune, tested)) {
         return SR_API_BACKUP_INVALID;
     }
     prune_entries(draft, prune);
@@ -85,26 +85,26 @@ enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_backup_proven(struct sr_backup_draft *draft,
-                                   const Strongroom__OffsiteProven *proven)
+enum sr_api_error sr_backup_set_test_result(struct sr_backup_draft *draft,
+                                   const Strongroom__OffsiteProven *tested)
 {
-    size_t at = sr_backup_place_entry(draft, proven->target, proven->sequence);
-    if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, proven->target) != 0 ||
-        draft->entries[at]->sequence != proven->sequence ||
-        draft->entries[at]->archive_id.len != proven->archive_id.len ||
-        memcmp(draft->entries[at]->archive_id.data, proven->archive_id.data,
-               proven->archive_id.len) != 0) {
+    size_t at = sr_backup_place_entry(draft, tested->target, tested->sequence);
+    if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, tested->target) != 0 ||
+        draft->entries[at]->sequence != tested->sequence ||
+        draft->entries[at]->archive_id.len != tested->archive_id.len ||
+        memcmp(draft->entries[at]->archive_id.data, tested->archive_id.data,
+               tested->archive_id.len) != 0) {
         return SR_API_BACKUP_NOT_FOUND;
     }
-    if (proven->now_ms == 0 || proven->good != (proven->reason[0] == 0)) {
+    if (tested->now_ms == 0 || tested->good != (tested->reason[0] == 0)) {
         return SR_API_BACKUP_INVALID;
     }
     draft->entry = *draft->entries[at];
     draft->entries[at] = &draft->entry;
-    draft->entry.drilled_ms = proven->now_ms;
-    draft->entry.drill_duration_ms = proven->duration_ms;
-    draft->entry.proven = proven->good;
-    draft->entry.drill_failure = sr_backup_copy_reason(draft, proven->reason);
+    draft->entry.drilled_ms = tested->now_ms;
+    draft->entry.drill_duration_ms = tested->duration_ms;
+    draft->entry.proven = tested->good;
+    draft->entry.drill_failure = sr_backup_copy_reason(draft, tested->reason);
     draft->changed = true;
     return SR_API_NONE;
 }

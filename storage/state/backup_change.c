@@ -358,7 +358,7 @@ static enum sr_api_error change_draft(struct sr_backup_draft *draft,
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE:
         return sr_backup_prune(draft, command->prune);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN:
-        return sr_backup_proven(draft, command->proven);
+        return sr_backup_set_test_result(draft, command->proven);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET:
         return sr_backup_remove_target(draft, command->forget);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING:

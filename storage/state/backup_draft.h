@@ -54,8 +54,8 @@ void sr_backup_compare_clocks(struct sr_backup_draft *draft,
 /* Changes of the catalogue (backup_catalogue.c). */
 enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
                                   const Strongroom__OffsitePrune *prune);
-enum sr_api_error sr_backup_proven(struct sr_backup_draft *draft,
-                                   const Strongroom__OffsiteProven *proven);
+enum sr_api_error sr_backup_set_test_result(struct sr_backup_draft *draft,
+                                   const Strongroom__OffsiteProven *tested);
 enum sr_api_error sr_backup_set_missing(struct sr_backup_draft *draft,
                                     const Strongroom__OffsiteMissing *missing);
 enum sr_api_error sr_backup_remove_target(struct sr_backup_draft *draft,

@@ -147,11 +147,11 @@ int64_t sr_backup_uploaded_revision(const Strongroom__OffsiteRecord *catalog)
 }
 
 const Strongroom__OffsiteEntry *sr_backup_newest(const Strongroom__OffsiteRecord *catalog,
-                                                 const char *target, bool proven)
+                                                 const char *target, bool tested)
 {
     for (size_t i = catalog->n_entry; i > 0; i--) {
         const Strongroom__OffsiteEntry *entry = catalog->entry[i - 1];
-        if (strcmp(entry->target, target) == 0 && (entry->proven || !proven)) {
+        if (strcmp(entry->target, target) == 0 && (entry->proven || !tested)) {
             return entry;
         }
     }

@@ -75,9 +75,9 @@ bool sr_backup_can_open(const Strongroom__OffsiteRecord *catalog,
  * Targets that are more than a day behind the others do not count. INT64_MAX: nothing was backed up
  * yet. */
 int64_t sr_backup_uploaded_revision(const Strongroom__OffsiteRecord *catalog);
-/* The newest entry of @target; with @proven, the newest that a restore test has proven. */
+/* The newest entry of @target; with @tested, the newest that a restore test has proven. */
 const Strongroom__OffsiteEntry *sr_backup_newest(const Strongroom__OffsiteRecord *catalog,
-                                                 const char *target, bool proven);
+                                                 const char *target, bool tested);
 
 /* Lets one node notice that a claim was abandoned. A node has one for each target and kind that it
  * watches. All zeros at first. */

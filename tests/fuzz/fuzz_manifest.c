@@ -46,7 +46,7 @@ static void read_signed(const char *label, struct sr_bytes payload, bool proof)
     struct sr_bytes bytes = {file.data, file.size};
     if (!proof) {
         read_file(bytes);
-    } else if (sr_proof_open(bytes, 0, (const uint8_t(*)[SR_SIGNING_BYTES])key, 1, &read, &err) ==
+    } else if (sr_test_result_open(bytes, 0, (const uint8_t(*)[SR_SIGNING_BYTES])key, 1, &read, &err) ==
                SR_OK) {
         strongroom__proof__free_unpacked(read, NULL);
     }

@@ -43,7 +43,7 @@ static void back_up_and_prune(struct world *world)
     world->kept[world->count++] = (struct sr_retained){.sequence = world->sequence,
                                                        .revision = (int64_t)world->sequence,
                                                        .begun_ms = world->now_ms,
-                                                       .proven = true};
+                                                       .tested = true};
     (void)sr_retention_decide(&world->config, world->kept, world->count, world->now_ms);
     for (size_t i = 0; i < world->count; i++) {
         if (world->kept[i].keep) {

@@ -181,7 +181,7 @@ static void proof_path(struct drills *drills, char out[256])
 {
     Strongroom__OffsiteRecord *record;
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_proof_name(FIXTURE_CLUSTER, newest(drills, &record)->sequence, name);
+    sr_test_result_name(FIXTURE_CLUSTER, newest(drills, &record)->sequence, name);
     (void)snprintf(out, 256, "%s/%s", drills->world->dir, name);
     world_record_free(record);
 }
@@ -212,8 +212,8 @@ static Strongroom__Proof *read_proof(struct drills *drills)
     assert_non_null(file);
     size_t size = fread(data, 1, sizeof(data), file);
     fclose(file);
-    fixture_ok(sr_proof_open((struct sr_bytes){data, size}, FIXTURE_CLUSTER,
-                             drills->restore_tests->proof_keys, 1, &proof, &err),
+    fixture_ok(sr_test_result_open((struct sr_bytes){data, size}, FIXTURE_CLUSTER,
+                             drills->restore_tests->tester_keys, 1, &proof, &err),
                &err);
     return proof;
 }
@@ -248,7 +248,7 @@ static void test_what_can_be_restored_is_good(void **state)
     assert_int_equal(result_of(drills, ""), NOT_DRILLED);
     step(drills);
     assert_int_equal(result_of(drills, ""), GOOD);
-    assert_int_equal(sr_counter_read(&metrics(drills)->proven), 1);
+    assert_int_equal(sr_counter_read(&metrics(drills)->passed), 1);
     assert_true(sr_counter_read(&metrics(drills)->fetched_bytes) > 0);
 
     Strongroom__Proof *proof = read_proof(drills);
@@ -272,7 +272,7 @@ static void test_what_can_be_restored_is_good(void **state)
 
     drills->world->now_ms += HOUR; /* once is enough */
     step(drills);
-    assert_int_equal(sr_counter_read(&metrics(drills)->proven), 1);
+    assert_int_equal(sr_counter_read(&metrics(drills)->passed), 1);
     end(drills);
 }
 
@@ -284,7 +284,7 @@ static void test_each_snapshot_or_so_often_as_is_said(void **state)
     ship_another(drills);
     step(drills);
     assert_int_equal(result_of(drills, ""), GOOD);
-    assert_int_equal(sr_counter_read(&metrics(drills)->proven), 2);
+    assert_int_equal(sr_counter_read(&metrics(drills)->passed), 2);
     drills->world->config.drill_every_ms = HOUR;
     ship_another(drills);
     step(drills);
@@ -440,7 +440,7 @@ static void test_stopped_in_the_middle(void **state)
     assert_int_equal(result_of(drills, ""), NOT_DRILLED);
     proof_path(drills, path);
     assert_int_not_equal(access(path, F_OK), 0);
-    assert_int_equal(sr_counter_read(&metrics(drills)->proven), 0);
+    assert_int_equal(sr_counter_read(&metrics(drills)->passed), 0);
     end(drills);
 }
 
@@ -530,7 +530,7 @@ static void put_proof(struct drills *drills, const uint8_t *seed, bool good, boo
     proof.prover = prover;
     proof.begun_ms = drills->world->now_ms - 2000;
     proof.ended_ms = drills->world->now_ms;
-    fixture_ok(sr_proof_sign(&proof, seed, &file, &err), &err);
+    fixture_ok(sr_test_result_sign(&proof, seed, &file, &err), &err);
     world_record_free(record);
     struct sr_target_config config = {.url = drills->world->url};
     struct sr_target_put_options options = {.replace = true};
@@ -567,22 +567,22 @@ static void test_results_of_machines_elsewhere(void **state)
     put_proof(drills, stranger, true, true);
     step(drills);
     assert_int_equal(result_of(drills, ""), NOT_DRILLED);
-    put_proof(drills, drills->world->recovery->proof_seed, true, false);
+    put_proof(drills, drills->world->recovery->signing_seed, true, false);
     drills->world->now_ms += HOUR;
     step(drills);
     assert_int_equal(result_of(drills, ""), NOT_DRILLED);
-    put_proof(drills, drills->world->recovery->proof_seed, false, true);
+    put_proof(drills, drills->world->recovery->signing_seed, false, true);
     drills->world->now_ms += HOUR;
     step(drills);
     assert_int_equal(result_of(drills, "it does not fit"), BAD);
-    put_proof(drills, drills->world->recovery->proof_seed, true, true);
+    put_proof(drills, drills->world->recovery->signing_seed, true, true);
     drills->world->now_ms += HOUR;
     step(drills);
     assert_int_equal(result_of(drills, ""), GOOD);
-    assert_int_equal(sr_counter_read(&metrics(drills)->adopted), 2);
+    assert_int_equal(sr_counter_read(&metrics(drills)->imported), 2);
     drills->world->now_ms += HOUR; /* it is no news any more */
     step(drills);
-    assert_int_equal(sr_counter_read(&metrics(drills)->adopted), 2);
+    assert_int_equal(sr_counter_read(&metrics(drills)->imported), 2);
     end(drills);
 }
 

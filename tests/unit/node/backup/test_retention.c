@@ -92,8 +92,8 @@ static void test_the_last_proven_stays(void **state)
     struct sr_retained list[10];
     (void)state;
     fill(list, 10, HOUR);
-    list[1].proven = true;
-    list[4].proven = true;
+    list[1].tested = true;
+    list[4].tested = true;
     assert_int_equal(sr_retention_decide(&config, list, 10, NOW), 7);
     assert_true(list[4].keep);
     assert_false(list[1].keep);
@@ -124,7 +124,7 @@ static void test_locked_ones_do_not_fill_the_catalogue(void **state)
     for (size_t i = 0; i < SR_BACKUP_ENTRIES_MAX; i++) {
         list[i].locked_until_ms = list[i].begun_ms + 365 * DAY;
     }
-    list[0].proven = true;
+    list[0].tested = true;
     (void)sr_retention_decide(&config, list, SR_BACKUP_ENTRIES_MAX, NOW);
     assert_int_equal(kept(list, SR_BACKUP_ENTRIES_MAX), room);
     assert_true(list[0].keep); /* the proven one, and the months */
@@ -170,8 +170,8 @@ static void test_changes_go_up_to_the_last_proven(void **state)
     fill(list, 5, HOUR);
     assert_int_equal(sr_retention_incremental_bound(&config, list, 0, NOW), 0);
     assert_int_equal(sr_retention_incremental_bound(&config, list, 5, NOW), 10);
-    list[1].proven = true;
-    list[3].proven = true;
+    list[1].tested = true;
+    list[3].tested = true;
     assert_int_equal(sr_retention_incremental_bound(&config, list, 5, NOW), 40);
 }
 
@@ -196,7 +196,7 @@ static void test_what_could_not_be_restored_takes_the_place_of_none(void **state
     fill(list, 60, DAY);
     for (size_t i = 0; i < 60; i++) {
         list[i].failed = i % 30 >= 15;
-        list[i].proven = !list[i].failed;
+        list[i].tested = !list[i].failed;
     }
     (void)sr_retention_decide(&config, list, 60, NOW);
     for (size_t i = 40; i < 45; i++) {
@@ -278,7 +278,7 @@ static void test_changes_have_something_to_be_put_on(void **state)
             list[count++] = (struct sr_retained){.sequence = i + 1,
                                                  .revision = (int64_t)i + 1,
                                                  .begun_ms = now_ms,
-                                                 .proven = i % 3 == 0,
+                                                 .tested = i % 3 == 0,
                                                  .failed = i % 7 == 1};
             (void)sr_retention_decide(&config, list, count, now_ms);
             int64_t until = sr_retention_incremental_bound(&config, list, count, now_ms);

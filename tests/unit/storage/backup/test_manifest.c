@@ -573,7 +573,7 @@ static void names_are_exact(void **state)
                 parts.revision == INT64_MAX);
     sr_object_prefix(CLUSTER, SR_ARCHIVE_FULL, name);
     assert_string_equal(name, "1234abcd00000001/snapshots/");
-    sr_proof_name(1, 7, name);
+    sr_test_result_name(1, 7, name);
     assert_string_equal(name, "0000000000000001/proofs/0000000007.srp");
     const char *bad[] = {"",
                          "x",
@@ -901,34 +901,34 @@ static void a_proof_is_of_who_may_prove(void **state)
     proof.archive_id = (ProtobufCBinaryData){16, world.info.header.id};
     proof.manifest_sha256 = (ProtobufCBinaryData){32, world.groups};
     proof.state_hash = (ProtobufCBinaryData){32, world.info.state_hash};
-    assert_int_equal(sr_proof_sign(&proof, world.recovery->proof_seed, &file, &err), SR_INVALID);
+    assert_int_equal(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err), SR_INVALID);
     static char control[] = "a terminal obeys \xc2\x9b";
     proof.reason = control;
-    assert_int_equal(sr_proof_sign(&proof, world.recovery->proof_seed, &file, &err), SR_INVALID);
+    assert_int_equal(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err), SR_INVALID);
     static char reason[] = "r\xc3\xa9sum\xc3\x9f \xe2\x80\x99 differs"; /* none in these */
     proof.reason = reason; /* it is not good: it says why */
-    good(sr_proof_sign(&proof, world.recovery->proof_seed, &file, &err), &err);
+    good(sr_test_result_sign(&proof, world.recovery->signing_seed, &file, &err), &err);
     memcpy(keys[0], world.secret->public_key, 32);
-    memcpy(keys[1], world.recovery->public_half.proof, 32);
+    memcpy(keys[1], world.recovery->public_half.signing_key, 32);
     struct sr_bytes bytes = {file.data, file.size};
-    good(sr_proof_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
+    good(sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
          &err);
     assert_string_equal(read->prover, "drill-host");
     assert_string_equal(read->reason, reason);
     assert_int_equal(read->sequence, 7);
     strongroom__proof__free_unpacked(read, NULL);
     assert_int_equal(
-        sr_proof_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 1, &read, &err),
+        sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 1, &read, &err),
         SR_REFUSED);
     assert_text(err, "foreign: it is signed by SHA256:");
     assert_int_equal(
-        sr_proof_open(bytes, CLUSTER + 1, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
+        sr_test_result_open(bytes, CLUSTER + 1, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
         SR_REFUSED);
     assert_text(err, "foreign: it is of cluster");
     for (size_t bit = 0; bit < file.size * 8; bit++) {
         file.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
         assert_int_equal(
-            sr_proof_open(bytes, 0, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
+            sr_test_result_open(bytes, 0, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
             SR_CORRUPT);
         file.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
@@ -936,7 +936,7 @@ static void a_proof_is_of_who_may_prove(void **state)
     assert_int_equal(open_bytes(file.data, file.size, NULL, &err), SR_CORRUPT);
     sr_buf_close(&file);
     struct file manifest = full_of(4, NULL);
-    assert_int_equal(sr_proof_open((struct sr_bytes){manifest.bytes.data, manifest.bytes.size}, 0,
+    assert_int_equal(sr_test_result_open((struct sr_bytes){manifest.bytes.data, manifest.bytes.size}, 0,
                                    (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
                      SR_CORRUPT);
     sr_buf_close(&manifest.bytes);

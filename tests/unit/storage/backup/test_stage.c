@@ -27,7 +27,7 @@ static void test_all_there_is(void **state)
     sr_store_point(world->fixture.store, &point);
     sr_buf_close(&point.configuration);
     assert_int_equal(result.staged.revision, point.revision);
-    assert_true(result.state_hash_is_proven);
+    assert_true(result.state_hash_is_verified);
     assert_memory_not_equal(result.staged.state_hash, result.keyed_state, 32);
     assert_memory_equal(result.keyed_state, sr_plan_last(staging.plan)->said->state_hash.data, 32);
     archive_check_same(&world->fixture, &staging.to, 2, point.revision);
@@ -47,7 +47,7 @@ static void test_with_the_secret_of_the_cluster(void **state)
     fixture_ok(sr_store_backup_secret(world->fixture.store, &secret, &err), &err);
     staging_open(&staging, world, &anything);
     staging.keys = (struct sr_archive_keyring){.secret = secret};
-    assert_true(staging_run(&staging).state_hash_is_proven);
+    assert_true(staging_run(&staging).state_hash_is_verified);
     staging_close(&staging);
     sr_backup_secret_free(secret);
     world_close(world);
@@ -67,7 +67,7 @@ static void test_every_revision(void **state)
         struct sr_stage_result result = staging_run(&staging);
         assert_int_equal(result.staged.revision, revision);
         assert_int_equal(sr_store_revision(staging.to.store), revision);
-        assert_true(result.state_hash_is_proven || sr_plan_stops_within(staging.plan));
+        assert_true(result.state_hash_is_verified || sr_plan_stops_within(staging.plan));
         archive_check_same_at(&world->fixture, &staging.to, revision);
         staging_close(&staging);
     }
@@ -117,7 +117,7 @@ static void test_revisions_go_on_later(void **state)
     staging.stage.staged.revision_bump = 1000000;
     staging.stage.staged.mark_compacted = true;
     struct sr_stage_result result = staging_run(&staging);
-    assert_true(result.state_hash_is_proven);
+    assert_true(result.state_hash_is_verified);
     assert_int_equal(result.staged.final_revision, result.staged.revision + 1000000);
     assert_int_equal(sr_store_revision(staging.to.store), result.staged.final_revision);
     struct sr_buf old = archive_dump(&staging.to, result.staged.revision, &error);

@@ -381,14 +381,14 @@ static void drills_are_noted(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
     ship(fixture, "a", 2, 1);
-    apply_fails(fixture, proven("a", 3, 1, ""), SR_API_BACKUP_NOT_FOUND);
-    apply_fails(fixture, proven("b", 1, 1, ""), SR_API_BACKUP_NOT_FOUND);
-    apply_fails(fixture, proven("a", 1, 9, ""), SR_API_BACKUP_NOT_FOUND); /* another archive */
-    applied(fixture, proven("a", 1, 1, ""));
-    applied(fixture, proven("a", 2, 2, "the state hash differs"));
+    apply_fails(fixture, restore_tested("a", 3, 1, ""), SR_API_BACKUP_NOT_FOUND);
+    apply_fails(fixture, restore_tested("b", 1, 1, ""), SR_API_BACKUP_NOT_FOUND);
+    apply_fails(fixture, restore_tested("a", 1, 9, ""), SR_API_BACKUP_NOT_FOUND); /* another archive */
+    applied(fixture, restore_tested("a", 1, 1, ""));
+    applied(fixture, restore_tested("a", 2, 2, "the state hash differs"));
     assert_catalog(fixture, "epoch 7: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
                             " entry a 2@20 not: the state hash differs;");
-    applied(fixture, proven("a", 2, 2, "")); /* the next restore test was good */
+    applied(fixture, restore_tested("a", 2, 2, "")); /* the next restore test was good */
     assert_catalog(fixture, "epoch 8: chain a/F claimed 2 last 2@20; entry a 1@10 proven;"
                             " entry a 2@20 proven;");
 }
@@ -399,9 +399,9 @@ static void the_last_proven_one_is_not_pruned(void **state)
     applied(fixture, init_backup(3));
     ship(fixture, "a", 3, 1);
     ship(fixture, "b", 1, 4);
-    applied(fixture, proven("a", 1, 1, ""));
+    applied(fixture, restore_tested("a", 1, 1, ""));
     apply_fails(fixture, prune("a", 1, 2, 0), SR_API_BACKUP_INVALID);
-    applied(fixture, proven("a", 2, 2, ""));
+    applied(fixture, restore_tested("a", 2, 2, ""));
     applied(fixture, prune("a", 1, 7, 0));
     applied(fixture, prune("a", 1, 7, 0)); /* they are not there any more */
     assert_catalog(fixture, "epoch 12: chain a/F claimed 3 last 3@30; chain b/F claimed 1 last"
