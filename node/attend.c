@@ -58,7 +58,7 @@ static void wait_a_second(sem_t *wake)
 
 void sr_node_attend(struct sr_node *node)
 {
-    while (!node->is_stop_asked && !node->restarting && !node->resealed &&
+    while (!node->is_stop_asked && !node->restarting && !node->reencrypted &&
            node->failure != FAILURE_KNOWN) {
         if (atomic_exchange(&node->is_reload_asked, false)) {
             struct sr_config_changes changes = {0};

@@ -71,10 +71,10 @@ static void on_snapshot_complete(void *arg)
     sem_post(&node->wake);
 }
 
-static void on_resealed(void *arg)
+static void on_reencrypted(void *arg)
 {
     struct sr_node *node = arg;
-    atomic_store(&node->resealed, true);
+    atomic_store(&node->reencrypted, true);
     sem_post(&node->wake);
 }
 
@@ -231,7 +231,7 @@ static void start_rotation(struct sr_node *node)
         .controller = sr_controller_loop_controller(node->controller),
         .stopping = &node->stopping,
         .defragment = &node->defragment,
-        .on_resealed = on_resealed,
+        .on_reencrypted = on_reencrypted,
         .arg = node,
     };
     node->rotation = sr_rotation_start(&options, node->config);
@@ -330,7 +330,7 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
         sr_leave_remember(&node->dir, node->store, err);
         return err->status;
     }
-    *ret_restart = (node->restarting || node->resealed) && !node->is_stop_asked;
+    *ret_restart = (node->restarting || node->reencrypted) && !node->is_stop_asked;
     return SR_OK;
 }
 
@@ -345,7 +345,7 @@ static void leave_cluster(struct sr_node *node)
         sr_leave_for_restart(node->rpc);
     } else if (failure == FAILURE_NONE) {
         sr_leave(node->config, node->dir.member_id, node->store, node->consensus, node->rpc,
-                 !node->is_drain_asked && !node->resealed);
+                 !node->is_drain_asked && !node->reencrypted);
     }
 }
 

@@ -65,7 +65,7 @@ struct sr_node {
     atomic_bool stopping;   /* read by the admin port */
     atomic_bool restarting; /* a snapshot is here, and the next start installs it */
     struct sr_defragment_queue defragment;
-    atomic_bool resealed; /* stop as if asked to, and start again with the resealed state */
+    atomic_bool reencrypted; /* stop as if asked to, and start again with the resealed state */
     atomic_int failure;   /* enum failure_state */
     struct sr_err failed; /* valid with FAILURE_KNOWN */
 };

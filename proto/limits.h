@@ -60,7 +60,7 @@
 #define SR_SUBJECT_PATTERNS_MAX      16
 #define SR_SUBJECT_PATTERN_BYTES_MAX 127
 /* A command whose values were sealed after it was weighed. That leaves room for 13,000 of them. */
-#define SR_SEALED_COMMAND_BYTES_MAX (SR_BATCH_BYTES_MAX - 4096)
+#define SR_ENCRYPTED_COMMAND_BYTES_MAX (SR_BATCH_BYTES_MAX - 4096)
 /* The reason for an erasure, and what keeps one from being completed. */
 #define SR_ERASURE_TEXT_BYTES_MAX 512
 /* Erasures that the record names while they are not complete. Further ones are only counted. */

@@ -27,7 +27,7 @@ static void list_keys(struct evidence *evidence, const char *title, key_row *add
     }
 }
 
-static void add_opener(struct evidence *evidence, json_t *rows, const char *member,
+static void add_decryption_key(struct evidence *evidence, json_t *rows, const char *member,
                        const Strongroom__V1__Key *key)
 {
     bool is_master = strcmp(key->kind, "master") == 0;
@@ -63,7 +63,7 @@ void evidence_of_encryption(struct evidence *evidence)
         "Without the keys below, yes. Values, names of keys and logs are encrypted with AES-256, "
         "on disks and in backups. There is no setting that turns this off. "
         "Numbers and sizes of records show. A disk with its master key also opens the backups.");
-    list_keys(evidence, "Keys that open them", add_opener);
+    list_keys(evidence, "Keys that open them", add_decryption_key);
 }
 
 static void add_age(struct evidence *evidence, json_t *rows, const char *member,

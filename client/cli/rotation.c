@@ -49,31 +49,31 @@ static void print_help(void)
 }
 
 /* The work with one member. */
-struct visit {
+struct member_call {
     struct invocation *call;
     struct sr_remote remote;
     struct sr_err err;
     struct output_table table; /* of all members */
-    uint64_t starts_ns; /* until then, an endpoint that does not answer may be starting anew */
+    uint64_t restart_deadline_ns; /* until then, an endpoint that does not answer may be starting anew */
     uint64_t until_ns;  /* when waiting ends */
 };
 
-static const Keys *ask(struct visit *visit, const char *method, enum sr_remote_use use,
+static const Keys *call_member(struct member_call *member_call, const char *method, enum sr_remote_use use,
                        const ProtobufCMessage *request)
 {
-    return (const Keys *)sr_remote_call(&visit->remote, method, use, request,
+    return (const Keys *)sr_remote_call(&member_call->remote, method, use, request,
                                         &strongroom__v1__key_list_response__descriptor, NULL,
-                                        &visit->err);
+                                        &member_call->err);
 }
 
-static const Keys *ask_list(struct visit *visit)
+static const Keys *fetch_keys(struct member_call *member_call)
 {
     Strongroom__V1__KeyListRequest request = STRONGROOM__V1__KEY_LIST_REQUEST__INIT;
-    return ask(visit, SERVICE "List", REMOTE_READ, &request.base);
+    return call_member(member_call, SERVICE "List", REMOTE_READ, &request.base);
 }
 
 /* The oldest key of @kind that is active, or is not. One without a kind if there is none. */
-static const Key *find(const Keys *keys, const char *kind, bool active)
+static const Key *find_key(const Keys *keys, const char *kind, bool active)
 {
     static const Key none = STRONGROOM__V1__KEY__INIT;
     for (size_t i = keys->n_keys; i-- > 0;) {
@@ -94,14 +94,14 @@ static json_t *key_json(const Keys *keys, const Key *key)
                      (int)key->percent, "obstacle", key->obstacle);
 }
 
-static void tell_new(const Keys *keys, const char *kind)
+static void print_active_key(const Keys *keys, const char *kind)
 {
-    const Key *key = find(keys, kind, true);
+    const Key *key = find_key(keys, kind, true);
     output_result(key_json(keys, key), "%s: the %s key is now %s\n", keys->node, kind,
                   key->fingerprint);
 }
 
-static bool is_named(const struct invocation *call, const Members *members, const Member *member)
+static bool is_selected(const struct invocation *call, const Members *members, const Member *member)
 {
     for (int i = 0; i < call->word_count; i++) {
         if (members_find(members, call->words[i]) == member) {
@@ -113,37 +113,37 @@ static bool is_named(const struct invocation *call, const Members *members, cons
 }
 
 /* Do @work with the members that the words name, or with all. Returns the exit code. */
-static int visit_members(struct visit *visit, bool (*work)(struct visit *visit))
+static int for_each_member(struct member_call *member_call, bool (*work)(struct member_call *member_call))
 {
-    struct invocation *call = visit->call;
+    struct invocation *call = member_call->call;
     int code = sr_remote_open(&call->remote, call->command);
     if (code != EXIT_DONE) {
         return code;
     }
-    const Members *members = members_fetch(&call->remote, &visit->err);
+    const Members *members = members_fetch(&call->remote, &member_call->err);
     while (members == NULL && call->remote.code == STRONGROOM_UNAVAILABLE &&
-           sr_clock_monotonic_ns() < visit->starts_ns) {
+           sr_clock_monotonic_ns() < member_call->restart_deadline_ns) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
-        members = members_fetch(&call->remote, &visit->err);
+        members = members_fetch(&call->remote, &member_call->err);
     }
     for (int i = 0; members != NULL && i < call->word_count; i++) {
-        members = members_need(members, call->words[i], &visit->err) == NULL ? NULL : members;
+        members = members_need(members, call->words[i], &member_call->err) == NULL ? NULL : members;
     }
     if (members == NULL) {
-        return sr_remote_fail(&call->remote, &visit->err);
+        return sr_remote_fail(&call->remote, &member_call->err);
     }
     for (size_t i = 0; i < members->n_members; i++) {
         const Member *member = members->members[i];
-        if (!is_named(call, members, member)) {
+        if (!is_selected(call, members, member)) {
             continue;
         }
-        sr_remote_open_like(&visit->remote, &call->remote);
-        sr_remote_redirect(&visit->remote, member->client_urls, member->n_client_urls);
-        if (!work(visit)) {
-            sr_err_prefix(&visit->err, "%s", member_name(member));
-            code = sr_remote_fail(&visit->remote, &visit->err);
+        sr_remote_open_like(&member_call->remote, &call->remote);
+        sr_remote_redirect(&member_call->remote, member->client_urls, member->n_client_urls);
+        if (!work(member_call)) {
+            sr_err_prefix(&member_call->err, "%s", member_name(member));
+            code = sr_remote_fail(&member_call->remote, &member_call->err);
         }
-        sr_remote_close(&visit->remote);
+        sr_remote_close(&member_call->remote);
     }
     return code;
 }
@@ -173,60 +173,60 @@ static void add_row(struct output_table *table, const Keys *keys, const Key *key
     }
 }
 
-static bool list_one(struct visit *visit)
+static bool list_one(struct member_call *member_call)
 {
     static const char *const titles[COLUMNS] = {"NODE", "KIND", "ID",     "STATE",      "CREATED",
                                                 "DUE",  "USES", "SOURCE", "FINGERPRINT"};
-    const Keys *keys = ask_list(visit);
+    const Keys *keys = fetch_keys(member_call);
     for (size_t i = 0; keys != NULL && i < keys->n_keys; i++) {
         if (output_is_json()) {
             output_object(key_json(keys, keys->keys[i]));
             continue;
         }
-        if (visit->table.columns == 0) {
-            output_table_open(&visit->table, titles, COLUMNS);
+        if (member_call->table.columns == 0) {
+            output_table_open(&member_call->table, titles, COLUMNS);
         }
-        add_row(&visit->table, keys, keys->keys[i]);
+        add_row(&member_call->table, keys, keys->keys[i]);
     }
     return keys != NULL;
 }
 
 static int list_keys(struct invocation *call)
 {
-    struct visit visit = {.call = call};
-    int code = visit_members(&visit, list_one);
-    output_table_close(&visit.table);
+    struct member_call member_call = {.call = call};
+    int code = for_each_member(&member_call, list_one);
+    output_table_close(&member_call.table);
     return code;
 }
 
 /* ---- rewrap ---- */
 
-static bool rewrap_one(struct visit *visit)
+static bool rewrap_one(struct member_call *member_call)
 {
     Strongroom__V1__KeyRewrapRequest request = STRONGROOM__V1__KEY_REWRAP_REQUEST__INIT;
-    sr_remote_allow_key_source(&visit->remote, 2); /* it must give the same key twice */
-    const Keys *keys = ask(visit, SERVICE "Rewrap", REMOTE_CHANGE, &request.base);
+    sr_remote_allow_key_source(&member_call->remote, 2); /* it must give the same key twice */
+    const Keys *keys = call_member(member_call, SERVICE "Rewrap", REMOTE_CHANGE, &request.base);
     if (keys != NULL) {
-        tell_new(keys, "master");
+        print_active_key(keys, "master");
     }
     return keys != NULL;
 }
 
 static int rewrap_keys(struct invocation *call)
 {
-    return visit_members(&(struct visit){.call = call}, rewrap_one);
+    return for_each_member(&(struct member_call){.call = call}, rewrap_one);
 }
 
 /* ---- rotate ---- */
 
-static bool rotate_one(struct visit *visit)
+static bool rotate_one(struct member_call *member_call)
 {
     Strongroom__V1__KeyRotateRequest request = STRONGROOM__V1__KEY_ROTATE_REQUEST__INIT;
     request.kind = (char[]){"data"};
-    sr_remote_allow_key_source(&visit->remote, 1);
-    const Keys *keys = ask(visit, SERVICE "Rotate", REMOTE_CHANGE, &request.base);
+    sr_remote_allow_key_source(&member_call->remote, 1);
+    const Keys *keys = call_member(member_call, SERVICE "Rotate", REMOTE_CHANGE, &request.base);
     if (keys != NULL) {
-        tell_new(keys, request.kind);
+        print_active_key(keys, request.kind);
     }
     return keys != NULL;
 }
@@ -237,7 +237,7 @@ static int rotate_keys(struct invocation *call)
     request.kind = *call->words++;
     call->word_count--;
     if (strcmp(request.kind, "data") == 0) {
-        return visit_members(&(struct visit){.call = call}, rotate_one);
+        return for_each_member(&(struct member_call){.call = call}, rotate_one);
     }
     if (strcmp(request.kind, "archive") != 0) {
         return output_failure(call->command, EXIT_USAGE,
@@ -249,7 +249,7 @@ static int rotate_keys(struct invocation *call)
         return output_failure(call->command, EXIT_USAGE, NULL,
                               "all members have the same archive secret: name none");
     }
-    tell_new(invocation_ask(call, SERVICE "Rotate", REMOTE_CHANGE, &request.base,
+    print_active_key(invocation_ask(call, SERVICE "Rotate", REMOTE_CHANGE, &request.base,
                             &strongroom__v1__key_list_response__descriptor),
              request.kind);
     return EXIT_DONE;
@@ -257,39 +257,39 @@ static int rotate_keys(struct invocation *call)
 
 /* ---- wait ---- */
 
-static bool wait_for_one(struct visit *visit)
+static bool wait_for_one(struct member_call *member_call)
 {
-    struct sr_err told = {0};
+    struct sr_err last_printed = {0};
     for (;;) {
-        sr_arena_reset(&visit->remote.arena);
-        const Keys *keys = ask_list(visit);
+        sr_arena_reset(&member_call->remote.arena);
+        const Keys *keys = fetch_keys(member_call);
         if (keys != NULL) {
-            const Key *former = find(keys, "data", false);
-            if (former->id == 0) {
-                const Key *key = find(keys, "data", true);
+            const Key *previous = find_key(keys, "data", false);
+            if (previous->id == 0) {
+                const Key *key = find_key(keys, "data", true);
                 output_result(key_json(keys, key), "%s: data key %u is its only one\n", keys->node,
                               key->id);
                 return true;
             }
-            sr_err_set(&visit->err, SR_TIMEOUT, "data key %u of %s is %s, %u%% resealed%s%s",
-                       former->id, keys->node, former->state, former->percent,
-                       former->obstacle[0] == 0 ? "" : ": ", former->obstacle);
-            visit->remote.advice = "the node goes on by itself: wait again";
-        } else if (visit->remote.code != STRONGROOM_UNAVAILABLE &&
-                   visit->remote.code != STRONGROOM_TIMEOUT) {
+            sr_err_set(&member_call->err, SR_TIMEOUT, "data key %u of %s is %s, %u%% resealed%s%s",
+                       previous->id, keys->node, previous->state, previous->percent,
+                       previous->obstacle[0] == 0 ? "" : ": ", previous->obstacle);
+            member_call->remote.advice = "the node goes on by itself: wait again";
+        } else if (member_call->remote.code != STRONGROOM_UNAVAILABLE &&
+                   member_call->remote.code != STRONGROOM_TIMEOUT) {
             return false; /* otherwise it is restarting */
         }
-        if (sr_clock_monotonic_ns() > visit->until_ns) {
+        if (sr_clock_monotonic_ns() > member_call->until_ns) {
             return false;
         }
-        struct sr_err progress = visit->err;
+        struct sr_err progress = member_call->err;
         if (keys == NULL) {
             sr_err_set(&progress, SR_AGAIN,
                        "waiting for the node, which restarts to finish a rotation");
         }
-        if (strcmp(told.text, progress.text) != 0) {
-            told = progress;
-            output_result(NULL, "%s\n", told.text);
+        if (strcmp(last_printed.text, progress.text) != 0) {
+            last_printed = progress;
+            output_result(NULL, "%s\n", last_printed.text);
             (void)fflush(stdout);
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
@@ -299,10 +299,10 @@ static bool wait_for_one(struct visit *visit)
 static int wait_for_keys(struct invocation *call)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    struct visit visit = {.call = call, .starts_ns = now_ns + START_S * SECOND_NS};
-    visit.until_ns =
+    struct member_call member_call = {.call = call, .restart_deadline_ns = now_ns + START_S * SECOND_NS};
+    member_call.until_ns =
         call->wait_seconds == 0 ? UINT64_MAX : now_ns + (uint64_t)call->wait_seconds * SECOND_NS;
-    return visit_members(&visit, wait_for_one);
+    return for_each_member(&member_call, wait_for_one);
 }
 
 int command_key(int argc, char **argv)

@@ -162,7 +162,7 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
                             (json_int_t)verified->full_backups, "changes",
                             (json_int_t)verified->incrementals, "bytes", (json_int_t)verified->bytes,
                             "versions", (json_int_t)verified->versions, "not_opened",
-                            (json_int_t)verified->closed, "faults", (json_int_t)verified->faults),
+                            (json_int_t)verified->undecryptable, "faults", (json_int_t)verified->faults),
                   "good         %" PRIu64 " snapshots, changes in %" PRIu64 " pieces: %.1f MiB",
                   verified->full_backups, verified->incrementals, (double)verified->bytes / MIB);
     if (arguments->key != NULL) {
@@ -172,12 +172,12 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
     if (arguments->key == NULL) {
         output_result(
             NULL, "             by their bytes; without a recovery key nothing was looked into\n");
-    } else if (verified->closed > 0) {
+    } else if (verified->undecryptable > 0) {
         output_result(NULL,
                       "             %" PRIu64
                       " of them by their bytes alone: this key does not open "
                       "them\n",
-                      verified->closed);
+                      verified->undecryptable);
     }
 }
 

@@ -47,7 +47,7 @@ struct sr_admin_options {
     const struct sr_rpc *rpc;
     const struct sr_watch_metrics *watches;
     void (*overview)(void *arg, struct sr_cluster_overview *ret); /* any thread */
-    struct sr_key_list *(*keys)(void *arg); /* as sr_rotation_list; may be NULL */
+    struct sr_key_list *(*list_keys)(void *arg); /* as sr_rotation_list; may be NULL */
     /* What this node knows of backups. Any thread. NULL: it makes none. */
     void (*backup_status)(void *arg, struct sr_backup_scheduler_view *ret);
     void *arg;

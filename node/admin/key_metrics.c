@@ -24,16 +24,16 @@ static const struct sr_family families[] = {
               "Records and log frames, or backups, that the active key has sealed."),
 };
 
-void sr_key_metrics(const struct sr_admin_options *node, struct sr_buf *page)
+void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page)
 {
     struct numbers numbers[SR_KEY_KINDS] = {0};
     struct sr_series series[SR_KEY_KINDS];
     size_t count = 0;
     unsigned percent = 100;
-    if (node->keys == NULL) {
+    if (node->list_keys == NULL) {
         return;
     }
-    struct sr_key_list *list = node->keys(node->arg);
+    struct sr_key_list *list = node->list_keys(node->arg);
     for (const struct sr_key_info *key = list->keys; key < list->keys + list->count; key++) {
         struct numbers *own = &numbers[key->kind];
         if (key->state == NULL && key->kind != SR_RECOVERY_KEY) {

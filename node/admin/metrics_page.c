@@ -199,7 +199,7 @@ static const struct sr_family store_families[] = {
     STORE(GAUGE, erasures_pending, "erasures_pending", "Erasures that are not complete."),
     STORE(GAUGE, erasure_problems, "erasure_blocked_targets",
           "Targets where keys cannot be destroyed."),
-    STORE(COUNTER, unopened_values, "subject_values_unopened_total",
+    STORE(COUNTER, subject_decrypt_failures, "subject_values_unopened_total",
           "Reads of a value that no key opens, though its subject was not erased."),
     STORE(COUNTER, found_ahead, "found_ahead_total",
           "Searches in the database that were done while their entry went to the disks."),
@@ -376,7 +376,7 @@ void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page)
     put_peers(node, page);
     sr_members_metrics(node, page);
     sr_backup_metrics(node, page);
-    sr_key_metrics(node, page);
+    sr_encryption_metrics(node, page);
     sr_client_metrics(node, page);
     sr_process_metrics(page);
     sr_etcd_metrics(node, page);

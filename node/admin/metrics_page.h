@@ -20,6 +20,6 @@ const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_option
 void sr_process_metrics(struct sr_buf *page);
 
 /* key_metrics.c */
-void sr_key_metrics(const struct sr_admin_options *node, struct sr_buf *page);
+void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 
 #endif

@@ -206,7 +206,7 @@ struct sr_service *sr_service_new(const struct sr_service_context *context, uint
     sr_random_bytes(&service->own_origin, sizeof(service->own_origin));
     service_login_init(service);
     service_audit_init(service);
-    service->sealer = sr_subject_sealer_new(context->store);
+    service->encryptor = sr_subject_encryptor_new(context->store);
     service_header_init(service);
     service_pending_init(service);
     sr_list_init(&service->streams);
@@ -227,7 +227,7 @@ void sr_service_free(struct sr_service *service)
     service_jobs_reap(service, true);
     service_pending_close(service);
     service_watches_close(service);
-    sr_subject_sealer_free(service->sealer);
+    sr_subject_encryptor_free(service->encryptor);
     service_login_close(service);
     service_audit_close(service);
     sr_access_free(service->access);
@@ -240,7 +240,7 @@ void sr_service_free(struct sr_service *service)
 struct sr_rpc_handler sr_service_handler(struct sr_service *service)
 {
     return (struct sr_rpc_handler){.on_call = on_call,
-                                   .on_ahead = service_expect_subject,
+                                   .on_ahead = api_prefetch_subject_key,
                                    .is_stream = is_stream,
                                    .on_silent = service_stream_leader_error,
                                    .on_message = on_message,

@@ -55,8 +55,8 @@ struct sr_service_context {
     void (*backup_status)(void *arg, struct sr_backup_scheduler_view *ret);
     void (*start_backup)(void *arg);
     /* As sr_rotation_list and sr_rotation_change. */
-    struct sr_key_list *(*keys)(void *arg);
-    int (*change_key)(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err);
+    struct sr_key_list *(*list_keys)(void *arg);
+    int (*rotate_key)(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err);
     struct sr_defragment_queue *defragment;
     /* As sr_peers_version. NULL: none is known. */
     void (*version)(void *arg, uint64_t member, char *ret);

@@ -17,7 +17,7 @@
 #include "storage/state/backups.h"
 
 /* A write runs again only if yet another erasure has overtaken it. */
-#define SEALS_MAX 64
+#define ENCRYPT_TRIES_MAX 64
 
 static const struct sr_config *config_of(const struct sr_service *service)
 {
@@ -25,7 +25,7 @@ static const struct sr_config *config_of(const struct sr_service *service)
     return service->context->config != NULL ? service->context->config : &none;
 }
 
-bool service_expect_subject(void *arg, const char *path, struct sr_bytes message)
+bool api_prefetch_subject_key(void *arg, const char *path, struct sr_bytes message)
 {
     enum { KEY_TAG = 1 << 3 | 2 }; /* of PutRequest. Encoders write it first */
     struct sr_service *service = arg;
@@ -33,17 +33,17 @@ bool service_expect_subject(void *arg, const char *path, struct sr_bytes message
     if (sr_read_u8(&reader) != KEY_TAG || strcmp(path, "/etcdserverpb.KV/Put") != 0) {
         return false;
     }
-    return sr_subject_sealer_expect(service->sealer,
+    return sr_subject_encryptor_prefetch(service->encryptor,
                                     sr_read_bytes(&reader, sr_read_varint(&reader)));
 }
 
-bool service_seal_values(struct sr_service *service, struct service_pending *pending,
+bool api_encrypt_values(struct sr_service *service, struct service_pending *pending,
                          Strongroom__Command *command)
 {
     const struct sr_config *config = config_of(service);
     struct sr_call *call = pending->call;
-    enum sr_api_error error = sr_subject_command_seal(
-        service->sealer, command, config->erasure.subjects, config->erasure.subjects_count);
+    enum sr_api_error error = sr_subject_command_encrypt(
+        service->encryptor, command, config->erasure.subjects, config->erasure.subjects_count);
     pending->change.tries = service->tries;
     if (error == SR_API_SUBJECTS_UNKNOWN &&
         command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
@@ -55,12 +55,12 @@ bool service_seal_values(struct sr_service *service, struct service_pending *pen
     return error == SR_API_NONE;
 }
 
-void service_seal_again(struct sr_service *service, struct service_pending *pending)
+void api_retry_encryption(struct sr_service *service, struct service_pending *pending)
 {
     struct sr_call *call = pending->call;
     unsigned tries = pending->change.tries + 1;
     service_pending_drop(service, pending);
-    if (tries < SEALS_MAX) {
+    if (tries < ENCRYPT_TRIES_MAX) {
         service_call_again(service, call, tries);
     } else {
         sr_call_fail_api(call, SR_API_SUBJECT_KEY_CHANGED);

@@ -18,13 +18,13 @@ void service_erasure_status(struct sr_service *service, struct sr_call *call,
                             ProtobufCMessage *message);
 
 /* As sr_rpc_handler.on_ahead: for a put below a subject, its key is fetched. */
-bool service_expect_subject(void *arg, const char *path, struct sr_bytes message);
+bool api_prefetch_subject_key(void *arg, const char *path, struct sr_bytes message);
 /* Seal the values of @command, which @pending is about to propose. False: the slot is free, and the
  * call has been answered or will run again. */
-bool service_seal_values(struct sr_service *service, struct service_pending *pending,
+bool api_encrypt_values(struct sr_service *service, struct service_pending *pending,
                          Strongroom__Command *command);
 /* Apply has refused the write of @pending, since a key has changed on its way: run the call again.
  */
-void service_seal_again(struct sr_service *service, struct service_pending *pending);
+void api_retry_encryption(struct sr_service *service, struct service_pending *pending);
 
 #endif

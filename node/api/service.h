@@ -155,7 +155,7 @@ struct sr_service {
     struct sr_list errands;  /* all struct service_errand */
     struct sr_list ready_errands;
     struct service_watches *watches;
-    struct sr_subject_sealer *sealer;
+    struct sr_subject_encryptor *encryptor;
     bool is_draining; /* no stream may begin any more */
 
     struct sr_access *access; /* users, roles and sessions, as this loop knows them */

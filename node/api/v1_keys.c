@@ -27,7 +27,7 @@ static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
 void service_key_list(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    struct sr_key_list *list = service->context->keys(service->context->arg);
+    struct sr_key_list *list = service->context->list_keys(service->context->arg);
     Strongroom__V1__Key *keys = sr_calloc(list->count, sizeof(*keys));
     Strongroom__V1__Key *pointers[SR_KEYS_LISTED_MAX];
     for (size_t i = 0; i < list->count; i++) {
@@ -43,7 +43,7 @@ void service_key_list(struct sr_service *service, struct sr_call *call, Protobuf
     sr_free(list);
 }
 
-struct change {
+struct rotation {
     struct service_job job;
     const struct sr_service_context *context;
     enum sr_key_kind kind;
@@ -52,29 +52,29 @@ struct change {
     struct sr_err err;
 };
 
-static void run_change(struct service_job *job)
+static void run_rotation(struct service_job *job)
 {
-    struct change *change = sr_container(job, struct change, job);
-    change->status = change->context->change_key(change->context->arg, change->kind, change->actor,
-                                                 &change->err);
+    struct rotation *rotation = sr_container(job, struct rotation, job);
+    rotation->status = rotation->context->rotate_key(rotation->context->arg, rotation->kind, rotation->actor,
+                                                 &rotation->err);
 }
 
-static void answer_change(struct sr_service *service, struct service_stream *stream)
+static void poll_rotation(struct sr_service *service, struct service_stream *stream)
 {
-    struct change *change = sr_container(stream, struct change, job.stream);
+    struct rotation *rotation = sr_container(stream, struct rotation, job.stream);
     struct sr_call *call = stream->call;
-    if (!atomic_load(&change->job.ended)) {
+    if (!atomic_load(&rotation->job.ended)) {
         return;
     }
     service_stream_cancel(service, stream);
-    if (change->status == SR_OK) {
+    if (rotation->status == SR_OK) {
         service_key_list(service, call, NULL);
         return;
     }
-    sr_err_prefix(&change->err, "strongroom");
+    sr_err_prefix(&rotation->err, "strongroom");
     sr_call_fail(call,
-                 change->status == SR_AGAIN ? SR_GRPC_UNAVAILABLE : SR_GRPC_FAILED_PRECONDITION,
-                 change->err.text);
+                 rotation->status == SR_AGAIN ? SR_GRPC_UNAVAILABLE : SR_GRPC_FAILED_PRECONDITION,
+                 rotation->err.text);
 }
 
 static void end_call(struct sr_service *service, struct service_stream *stream)
@@ -83,26 +83,26 @@ static void end_call(struct sr_service *service, struct service_stream *stream)
     atomic_store(&sr_container(stream, struct service_job, stream)->stopping, true);
 }
 
-static void free_change(struct service_job *job)
+static void free_rotation(struct service_job *job)
 {
-    struct change *change = sr_container(job, struct change, job);
-    sr_free(change->actor);
-    sr_free(change);
+    struct rotation *rotation = sr_container(job, struct rotation, job);
+    sr_free(rotation->actor);
+    sr_free(rotation);
 }
 
-static void begin_change(struct sr_service *service, struct sr_call *call, enum sr_key_kind kind)
+static void start_rotation(struct sr_service *service, struct sr_call *call, enum sr_key_kind kind)
 {
     static const struct service_job_kind job_kind = {
-        .stream = {.turn = answer_change, .free = end_call, .serves_always = true},
+        .stream = {.turn = poll_rotation, .free = end_call, .serves_always = true},
         .name = "sr-key-change",
-        .run = run_change,
-        .free = free_change};
-    struct change *change = sr_zalloc(sizeof(*change));
-    change->context = service->context;
-    change->kind = kind;
-    change->actor = sr_strdup(call->actor);
-    if (!service_job_begin(service, &change->job, call, &job_kind)) {
-        free_change(&change->job);
+        .run = run_rotation,
+        .free = free_rotation};
+    struct rotation *rotation = sr_zalloc(sizeof(*rotation));
+    rotation->context = service->context;
+    rotation->kind = kind;
+    rotation->actor = sr_strdup(call->actor);
+    if (!service_job_begin(service, &rotation->job, call, &job_kind)) {
+        free_rotation(&rotation->job);
     }
 }
 
@@ -110,9 +110,9 @@ void service_key_rotate(struct sr_service *service, struct sr_call *call, Protob
 {
     const char *kind = ((const Strongroom__V1__KeyRotateRequest *)message)->kind;
     if (strcmp(kind, "data") == 0) {
-        begin_change(service, call, SR_DATA_KEY);
+        start_rotation(service, call, SR_DATA_KEY);
     } else if (strcmp(kind, "archive") == 0) {
-        begin_change(service, call, SR_BACKUP_SECRET_KEY);
+        start_rotation(service, call, SR_BACKUP_SECRET_KEY);
     } else {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: kind: must be data or archive");
     }
@@ -121,5 +121,5 @@ void service_key_rotate(struct sr_service *service, struct sr_call *call, Protob
 void service_key_rewrap(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    begin_change(service, call, SR_MASTER_KEY);
+    start_rotation(service, call, SR_MASTER_KEY);
 }

@@ -77,7 +77,7 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         service_pending_fail(service, pending, error);
         return NULL;
     }
-    if (!service_seal_values(service, pending, command)) {
+    if (!api_encrypt_values(service, pending, command)) {
         return NULL;
     }
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
@@ -156,7 +156,7 @@ void service_write_answered(struct sr_service *service, struct service_pending *
                             struct sr_answer *answer)
 {
     if (answer->error == SR_API_SUBJECT_KEY_CHANGED) {
-        service_seal_again(service, pending);
+        api_retry_encryption(service, pending);
         return;
     }
     if (answer->error == SR_API_USER_EMPTY && pending->is_anonymous) {

@@ -233,7 +233,7 @@ static int sign(struct sr_backup *backup, struct sr_manifest_draft *draft,
 }
 
 static int upload_manifest(struct sr_backup *backup, const struct sr_archive_digests *digests,
-                        const struct sr_archive_keyring *ring, struct sr_err *err)
+                        const struct sr_archive_keyring *keyring, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
     const Strongroom__OffsiteChain *chain =
@@ -245,7 +245,7 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
     struct sr_buf file = {0};
     bool follows = chain != NULL && chain->last_sequence > 0;
 
-    sr_manifest_draft_init(&draft, backup->sequence, &backup->info, digests, ring);
+    sr_manifest_draft_init(&draft, backup->sequence, &backup->info, digests, keyring);
     Strongroom__Manifest *manifest = &draft.manifest;
     manifest->cluster_name = unconst(context->cluster_name);
     manifest->member_id = context->member_id;
@@ -265,7 +265,7 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
     if (follows) {
         sr_manifest_draft_follow(&draft, chain->last_sequence, chain->last_manifest_sha256.data);
     }
-    int status = sign(backup, &draft, ring->secret, &file, err);
+    int status = sign(backup, &draft, keyring->secret, &file, err);
     if (status == SR_OK) {
         struct sr_target_put_options options = {.retain_until_ms = backup->locked_until_ms};
         status = sr_target_put_bytes(backup->target, backup->manifest_name, file.data, file.size,
@@ -285,9 +285,9 @@ static int create_backup(struct sr_backup *backup, const struct sr_backup_secret
                 struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
-    struct sr_archive_keyring ring = {
+    struct sr_archive_keyring keyring = {
         .secret = secret, .recovery = context->recovery, .recovery_count = context->recovery_count};
-    struct sr_archive_keys keys = sr_archive_keys_of(&ring);
+    struct sr_archive_keys keys = sr_archive_keys_of(&keyring);
     struct upload upload = {.backup = backup};
     struct sr_archive_sink sink = {.put = upload_bytes, .arg = &upload};
     struct sr_archive_digest *digest = sr_archive_digest_new(&sink);
@@ -304,7 +304,7 @@ static int create_backup(struct sr_backup *backup, const struct sr_backup_secret
         status = sr_err_set(err, SR_CLOSED, "the claim is another member's by now");
     }
     if (status == SR_OK) {
-        status = upload_manifest(backup, &digests, &ring, err);
+        status = upload_manifest(backup, &digests, &keyring, err);
     }
     sr_target_put_abort(upload.handle);
     sr_buf_close(&upload.head);

@@ -100,7 +100,7 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteReco
            (newest != NULL &&
             (newest->revision <= atomic_load(&job->needed_beyond) ||
              is_newest_lost(job, catalog, newest) || lacks_audit(job, catalog) ||
-             !sr_backup_can_open(catalog, newest) || /* a new one is signed with the current key, and
+             !sr_backup_can_decrypt(catalog, newest) || /* a new one is signed with the current key, and
                                                      * names the others */
              are_keys_changed(job, catalog, newest))) ||
            sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->begun_ms, wall_ms);

@@ -56,7 +56,7 @@ static int take_head(void *arg, const void *data, size_t size, struct sr_err *er
     return SR_OK;
 }
 
-bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_parts *parts,
+bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
                            const Strongroom__OffsiteRecord *catalog)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -65,7 +65,7 @@ bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_part
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_ARCHIVE, name);
     int status = sr_target_get(target, name, 0, sizeof(head.data), take_head, &head, &ignored);
-    return status == SR_OK && sr_backup_has_sealed(catalog, (struct sr_bytes){head.data, head.size});
+    return status == SR_OK && sr_backup_is_own_archive(catalog, (struct sr_bytes){head.data, head.size});
 }
 
 /* ---- The result of a restore test ---- */
@@ -179,7 +179,7 @@ int sr_place_look(struct sr_target *target, uint64_t place, enum sr_archive_kind
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
         /* Somebody has begun to make backups here, perhaps just now. */
-        ret->others = !sr_place_sealed_by_us(target, &looking->last, catalog);
+        ret->others = !sr_prefix_is_own_archive(target, &looking->last, catalog);
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && ret->highest == 0) {
         status = check_incremental_owner(target, place, catalog, &ret->others, err);

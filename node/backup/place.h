@@ -31,7 +31,7 @@ int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts
                    const Strongroom__OffsiteRecord *catalog, const char *target_name,
                    enum sr_owner *ret, struct sr_err *err);
 /* Whether the archive of @parts, which has no manifest, is encrypted with this cluster's key. */
-bool sr_place_sealed_by_us(struct sr_target *target, const struct sr_object_parts *parts,
+bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
                            const Strongroom__OffsiteRecord *catalog);
 
 /* Whether there is a result of a restore test for the full backup of @parts, signed by this cluster

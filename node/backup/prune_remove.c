@@ -36,7 +36,7 @@ static bool is_ours(const struct prune *prune, const struct sr_object_parts *par
         sr_place_whose(job->target, parts, prune->catalog, job->config->name, &owner, &ignored);
     return status == SR_OK &&
            (owner == SR_OWNER_US ||
-            (owner == SR_OWNER_NOBODY && sr_place_sealed_by_us(job->target, parts, prune->catalog)));
+            (owner == SR_OWNER_NOBODY && sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
 }
 
 void prune_remove_backup(struct prune *prune, const struct sr_object_parts *parts)

@@ -117,7 +117,7 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__Offsite
     if (status != SR_OK) {
         /* A result from before a member was removed has an old key, which that member knows. It was
          * published at that time. */
-        bool is_old = !sr_backup_can_open(catalog, entry);
+        bool is_old = !sr_backup_can_decrypt(catalog, entry);
         sr_log(is_old ? SR_LOG_DEBUG : SR_LOG_WARN, "offsite",
                "the result of a drill is not to be believed, ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,

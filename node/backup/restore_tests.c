@@ -96,7 +96,7 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__Offsite
     bool is_turn = is_ours(job, newest) ||
                    now_ns(tests) - job->seen_ns >= patience_ns(job, catalog, newest, rank);
     return tests->options.config->drill && newest->drilled_ms == 0 &&
-           sr_backup_can_open(catalog, newest) && is_turn && now_ns(tests) >= job->not_before_ns &&
+           sr_backup_can_decrypt(catalog, newest) && is_turn && now_ns(tests) >= job->not_before_ns &&
            has_rested(job, catalog);
 }
 

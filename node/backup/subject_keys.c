@@ -45,7 +45,7 @@ static int begin_round(struct round *round, struct sr_err *err)
     sr_fingerprint(round->secret->public_key, round->fingerprint);
     round->wanted.lineage = round->erasure_state->lineage;
     round->wanted.cluster_id = context->cluster_id;
-    round->wanted.sealing = (uint64_t)sr_get_u32(context->keys) << 32 |
+    round->wanted.key_tag = (uint64_t)sr_get_u32(context->keys) << 32 |
                             (sr_get_u32(key) ^ sr_get_u32(round->secret->kek_id));
     sr_secret_wipe(key, sizeof(key));
     sr_subject_keys_name(&round->wanted);
@@ -59,12 +59,12 @@ static int begin_round(struct round *round, struct sr_err *err)
 static int read_back(struct round *round, const struct sr_subject_keys_name *name,
                      struct sr_err *err)
 {
-    struct sr_archive_keyring ring = {.secret = round->secret};
+    struct sr_archive_keyring keyring = {.secret = round->secret};
     struct sr_target_object object;
     struct sr_buf keys = {0};
     int status =
         sr_subject_keys_get(round->place, name->text, round->fingerprint,
-                            name->sealing == round->wanted.sealing ? &ring : NULL, &keys, err);
+                            name->key_tag == round->wanted.key_tag ? &keyring : NULL, &keys, err);
     sr_buf_wipe(&keys);
     status = status == SR_OK ? sr_target_head(round->place, name->text, &object, err) : status;
     if (status == SR_OK) {
@@ -83,7 +83,7 @@ static int find_newest(struct round *round, struct sr_err *err)
         const struct sr_subject_keys_name *name = &round->list.names[i - 1];
         if (!round_owns(round, name) || name->point.epoch < round->wanted.point.epoch ||
             (round->is_held &&
-             (name->sealing != round->wanted.sealing || name->index > round->wanted.index))) {
+             (name->key_tag != round->wanted.key_tag || name->index > round->wanted.index))) {
             continue;
         }
         /* Nothing is removed on the strength of an earlier reading. */
@@ -105,7 +105,7 @@ static bool will_do(const struct round *round)
         return true; /* round_list has seen that this member has got there meanwhile */
     }
     return there->point.epoch == round->wanted.point.epoch &&
-           there->sealing == round->wanted.sealing &&
+           there->key_tag == round->wanted.key_tag &&
            (!round->thorough || round->keeper->is_locked ||
             there->point.rows >= round->wanted.point.rows);
 }
@@ -113,13 +113,13 @@ static bool will_do(const struct round *round)
 static int put_wanted(struct round *round, struct sr_err *err)
 {
     const struct sr_backup_context *context = round->keeper->context;
-    const struct sr_archive_keyring ring = {.secret = round->secret,
+    const struct sr_archive_keyring keyring = {.secret = round->secret,
                                             .recovery = context->recovery,
                                             .recovery_count = context->recovery_count};
     struct sr_buf file = {0};
     int status =
         sr_subject_keys_pack(&round->wanted, round->erasure_state, sr_store_subjects(context->store),
-                             &ring, round->catalog, &file, err);
+                             &keyring, round->catalog, &file, err);
     status = status == SR_REFUSED ? overtaken(round, err) : status;
     if (status == SR_OK) {
         /* An object of this name has the same keys. */

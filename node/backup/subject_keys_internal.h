@@ -27,7 +27,7 @@ struct round {
 static inline bool round_owns(const struct round *round, const struct sr_subject_keys_name *name)
 {
     return name->cluster_id == round->wanted.cluster_id &&
-           name->sealing >> 32 == round->wanted.sealing >> 32;
+           name->key_tag >> 32 == round->wanted.key_tag >> 32;
 }
 
 /* Fill round->list, and set round->is_held. SR_AGAIN, or what the target says. */

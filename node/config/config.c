@@ -103,7 +103,7 @@ int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err)
     }
     sr_config_source_close(&source);
     if (status == SR_OK && (*ret)->keys.openssl_only) {
-        sr_keycodec_use_only_openssl(); /* here, so that it also applies to every offline command */
+        sr_name_cipher_use_only_openssl(); /* here, so that it also applies to every offline command */
     }
     return status;
 }

@@ -24,7 +24,7 @@ int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *
         change.date = sr_clock_wall_ms();
         for (size_t i = 0; i < catalog->n_entry; i++) { /* it is as old as what it has sealed */
             const Strongroom__OffsiteEntry *entry = catalog->entry[i];
-            if (sr_backup_can_open(catalog, entry) && entry->begun_ms != 0 &&
+            if (sr_backup_can_decrypt(catalog, entry) && entry->begun_ms != 0 &&
                 entry->begun_ms < change.date) {
                 change.date = entry->begun_ms;
             }
@@ -35,17 +35,17 @@ int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *
     return status;
 }
 
-static int follow(struct sr_rotation *rotation, const Strongroom__OffsiteRecord *catalog,
+static int propose_new_secret(struct sr_rotation *rotation, const Strongroom__OffsiteRecord *catalog,
                   const char *actor, struct sr_err *err)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
     struct sr_backup_secret *secret = NULL;
-    Strongroom__OffsiteReseal reseal = STRONGROOM__OFFSITE_RESEAL__INIT;
-    reseal.secret = (ProtobufCBinaryData){sizeof(packed), packed};
-    reseal.follows = catalog->public_key;
+    Strongroom__OffsiteReseal rotate = STRONGROOM__OFFSITE_RESEAL__INIT;
+    rotate.secret = (ProtobufCBinaryData){sizeof(packed), packed};
+    rotate.follows = catalog->public_key;
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL;
-    change.reseal = &reseal;
+    change.reseal = &rotate;
     int status = sr_backup_secret_generate(&secret, err);
     if (status == SR_OK) {
         sr_backup_secret_pack(secret, packed);
@@ -63,7 +63,7 @@ int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, str
     status = status == SR_OK ? sr_store_catalog(rotation->options.store, &catalog, err) : status;
     if (status == SR_OK) {
         status = catalog->epoch > 0
-                     ? follow(rotation, catalog, actor, err)
+                     ? propose_new_secret(rotation, catalog, actor, err)
                      : sr_err_set(err, SR_REFUSED,
                                   "there is no archive secret: the cluster makes no backups");
     }

@@ -63,18 +63,18 @@ static bool needs_snapshot(const struct sr_rotation *rotation)
 
 static int keep_copy(struct sr_rotation *rotation, struct sr_err *err)
 {
-    struct sr_reseal *reseal = &rotation->reseal;
+    struct sr_reencrypt *reencrypt = &rotation->reencrypt;
     int status = needs_snapshot(rotation)
                      ? sr_err_set(err, SR_AGAIN, "this node fetches a snapshot")
                      : SR_OK;
-    if (status == SR_OK && !is_current(rotation, reseal->copy)) {
-        status = sr_reseal_discard(reseal, err);
-        status = status == SR_OK ? sr_reseal_copy(reseal, rotation->config, err) : status;
+    if (status == SR_OK && !is_current(rotation, reencrypt->copy)) {
+        status = sr_reencrypt_discard(reencrypt, err);
+        status = status == SR_OK ? sr_reencrypt_copy(reencrypt, rotation->config, err) : status;
     }
-    status = status == SR_OK ? sr_reseal_follow(reseal, err) : status;
+    status = status == SR_OK ? sr_reencrypt_catch_up(reencrypt, err) : status;
     if (status != SR_OK && status != SR_CLOSED) {
         struct sr_err ignored; /* the next attempt meets it again */
-        (void)sr_reseal_discard(reseal, &ignored);
+        (void)sr_reencrypt_discard(reencrypt, &ignored);
     }
     return status;
 }
@@ -88,7 +88,7 @@ static int take_turn(struct sr_rotation *rotation, struct sr_err *err)
     if (sr_rotation_now_ms() >= rotation->ask_after_ms) {
         if (sr_rotation_check_source(rotation, &rotation->refusal) == SR_OK &&
             sr_turn_ask(rotation, true, &rotation->refusal) == SR_OK) {
-            rotation->is_resealed = true;
+            rotation->is_reencrypted = true;
             return SR_OK;
         }
         rotation->ask_after_ms = sr_rotation_now_ms() + ASK_AGAIN_MS;
@@ -101,11 +101,11 @@ int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
     /* There is nothing to copy before the first flush. And others should not wait through a copy.
      */
     if (sr_store_durable_index(rotation->options.store) == 0 ||
-        (rotation->has_turn && rotation->reseal.copy == NULL)) {
+        (rotation->has_turn && rotation->reencrypt.copy == NULL)) {
         return SR_OK;
     }
     int status = keep_copy(rotation, err);
-    return status == SR_OK && is_current(rotation, rotation->reseal.copy) ? take_turn(rotation, err)
+    return status == SR_OK && is_current(rotation, rotation->reencrypt.copy) ? take_turn(rotation, err)
                                                                           : status;
 }
 
@@ -137,10 +137,10 @@ static void forget_log(struct sr_rotation *rotation)
 
 static int retire(struct sr_rotation *rotation, struct sr_err *err)
 {
-    int status = sr_reseal_discard(&rotation->reseal, err);
+    int status = sr_reencrypt_discard(&rotation->reencrypt, err);
     pthread_mutex_lock(&rotation->changing);
     if (status == SR_OK && is_current(rotation, rotation->options.store)) {
-        status = sr_raftlog_reseal(rotation->options.log, err);
+        status = sr_raftlog_reencrypt(rotation->options.log, err);
         if (status == SR_AGAIN) {
             forget_log(rotation);
             status = SR_OK;

@@ -45,17 +45,17 @@ static bool is_worth_copying(const struct sr_store *store)
 static int copy_and_lock(struct sr_rotation *rotation, struct sr_err *err)
 {
     struct sr_defragment_run *run = &rotation->defragment;
-    rotation->reseal.may_use_reserve = true;
+    rotation->reencrypt.may_use_reserve = true;
     int status = sr_data_key_replace_state(rotation, err);
-    rotation->reseal.may_use_reserve = false;
-    if (rotation->is_resealed || (status != SR_OK && status != SR_AGAIN)) {
+    rotation->reencrypt.may_use_reserve = false;
+    if (rotation->is_reencrypted || (status != SR_OK && status != SR_AGAIN)) {
         return status;
     }
     run->copied_ms = run->copied_ms == 0 ? sr_rotation_now_ms() : run->copied_ms;
     if (sr_rotation_now_ms() - run->copied_ms < LOCK_WAIT_MS) {
         return SR_AGAIN;
     }
-    (void)sr_reseal_discard(&rotation->reseal, err); /* the next copy meets an error again */
+    (void)sr_reencrypt_discard(&rotation->reencrypt, err); /* the next copy meets an error again */
     return sr_err_set(err, SR_TIMEOUT, "the cluster could not spare this node for a restart");
 }
 
@@ -64,11 +64,11 @@ static void finish(struct sr_rotation *rotation, const struct sr_err *result)
     struct sr_defragment_queue *queue = rotation->options.defragment;
     /* A restart also serves the requests that arrived during the copy. */
     sr_defragment_finish(
-        queue, rotation->is_resealed ? sr_defragment_pending(queue) : rotation->defragment.number,
+        queue, rotation->is_reencrypted ? sr_defragment_pending(queue) : rotation->defragment.number,
         result);
     rotation->defragment = (struct sr_defragment_run){0};
     for (int ms = 0;
-         rotation->is_resealed && ms < RESPONSE_WAIT_MS && atomic_load(&queue->waiters) > 0;
+         rotation->is_reencrypted && ms < RESPONSE_WAIT_MS && atomic_load(&queue->waiters) > 0;
          ms += RESPONSE_POLL_MS) {
         (void)sr_clock_sleep(RESPONSE_POLL_MS, &rotation->stop);
     }
@@ -87,7 +87,7 @@ bool sr_defragment_step(struct sr_rotation *rotation)
         sr_consensus_flush(rotation->options.consensus, run->index);
     }
     /* A copy that a key rotation has begun must keep following the log. */
-    run->is_copying = run->is_copying || rotation->reseal.copy != NULL;
+    run->is_copying = run->is_copying || rotation->reencrypt.copy != NULL;
     if (!run->is_copying && !is_measured(rotation)) {
         return true;
     }

@@ -25,8 +25,8 @@ struct sr_rotation {
     size_t recovery_count;
 
     /* The thread's own. */
-    struct sr_reseal reseal;
-    bool is_resealed;       /* and the node was told */
+    struct sr_reencrypt reencrypt;
+    bool is_reencrypted;       /* and the node was told */
     uint64_t forget_index;  /* former keys have sealed the log up to here */
     uint64_t turn_epoch;    /* of the cluster record, when it was last looked at */
     uint64_t turn_since_ms; /* since when it has that epoch */
@@ -74,7 +74,7 @@ int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct s
 /* Take the next step towards the end of the former data keys. SR_AGAIN: it waits for others. */
 int sr_data_key_step(struct sr_rotation *rotation, struct sr_err *err);
 /* Bring the copy of the state up to date, and restart with it if the cluster allows that now.
- * SR_OK or SR_AGAIN while it waits; is_resealed tells whether the restart has begun. */
+ * SR_OK or SR_AGAIN while it waits; is_reencrypted tells whether the restart has begun. */
 int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err);
 
 /* defragment.c: take the next step of a requested defragmentation. False: none is requested. */

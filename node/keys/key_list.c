@@ -53,11 +53,11 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
     key = add_key(list, SR_DATA_KEY, "keyring", &facts.deks[facts.count - 1]);
     key->due_ms = due_at(key->created_ms, spread(rotation, config->keys.data_age_ms));
     key->uses = sr_uses_count(rotation);
-    bool is_resealed = sr_store_oldest_key(rotation->options.store) == key->id;
+    bool is_reencrypted = sr_store_oldest_key(rotation->options.store) == key->id;
     for (size_t i = facts.count - 1; i-- > 0;) {
         key = add_key(list, SR_DATA_KEY, "keyring", &facts.deks[i]);
-        key->percent = is_resealed ? 100 : atomic_load(&rotation->reseal.percent);
-        key->state = is_resealed ? "retiring" : key->percent == 100 ? "waiting" : "resealing";
+        key->percent = is_reencrypted ? 100 : atomic_load(&rotation->reencrypt.percent);
+        key->state = is_reencrypted ? "retiring" : key->percent == 100 ? "waiting" : "resealing";
     }
     key->obstacle = list->obstacles[SR_DATA_KEY].text;
 }

@@ -34,9 +34,9 @@
 #define COPY_SECONDS_MAX (SR_SNAPSHOT_PIN_MS_MAX / 2000)
 #define FOLLOW_NS_MAX    (SR_SNAPSHOT_PIN_MS_MAX * MS_NS)
 
-static const char *path_of(const struct sr_reseal *reseal, const char *below, char out[PATH_BYTES])
+static const char *path_of(const struct sr_reencrypt *reencrypt, const char *below, char out[PATH_BYTES])
 {
-    (void)snprintf(out, PATH_BYTES, "%s/reseal%s", reseal->dir->path, below);
+    (void)snprintf(out, PATH_BYTES, "%s/reseal%s", reencrypt->dir->path, below);
     return out;
 }
 
@@ -49,22 +49,22 @@ static int exchange(const char *one, const char *other, struct sr_err *err)
 }
 
 /* Make DIR/reseal/state, and find out now whether it can take the place of the state. */
-static int make_place(const struct sr_reseal *reseal, struct sr_err *err)
+static int make_place(const struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char top[PATH_BYTES];
     char state[PATH_BYTES];
     char probe[PATH_BYTES];
     struct stat ours;
     struct stat theirs;
-    if (mkdir(path_of(reseal, "", top), 0700) != 0 ||
-        mkdir(path_of(reseal, "/state", state), 0700) != 0 ||
-        mkdir(path_of(reseal, "/probe", probe), 0700) != 0 || stat(top, &ours) != 0) {
+    if (mkdir(path_of(reencrypt, "", top), 0700) != 0 ||
+        mkdir(path_of(reencrypt, "/state", state), 0700) != 0 ||
+        mkdir(path_of(reencrypt, "/probe", probe), 0700) != 0 || stat(top, &ours) != 0) {
         return sr_err_errno(err, SR_IO, errno, "create %s", top);
     }
-    if (lstat(reseal->dir->state_path, &theirs) != 0 || !S_ISDIR(theirs.st_mode) ||
+    if (lstat(reencrypt->dir->state_path, &theirs) != 0 || !S_ISDIR(theirs.st_mode) ||
         theirs.st_dev != ours.st_dev) {
         return sr_err_set(err, SR_REFUSED, "%s is a link or a mount point, and cannot be replaced",
-                          reseal->dir->state_path);
+                          reencrypt->dir->state_path);
     }
     return exchange(state, probe, err);
 }
@@ -72,7 +72,7 @@ static int make_place(const struct sr_reseal *reseal, struct sr_err *err)
 /* ---- The snapshot ---- */
 
 struct copying {
-    struct sr_reseal *reseal;
+    struct sr_reencrypt *reencrypt;
     struct sr_snapshot_writer_options options;
     struct sr_rate rate;
     uint64_t total; /* about how many bytes the snapshot has */
@@ -86,8 +86,8 @@ static bool pace(void *arg, size_t bytes)
     struct copying *copying = arg;
     copying->done += bytes;
     uint64_t percent = copying->done * 50 / (copying->total + 1);
-    atomic_store(&copying->reseal->percent, percent < 99 ? (unsigned)percent : 99);
-    return sr_rate_wait(&copying->rate, bytes, copying->reseal->stop);
+    atomic_store(&copying->reencrypt->percent, percent < 99 ? (unsigned)percent : 99);
+    return sr_rate_wait(&copying->rate, bytes, copying->reencrypt->stop);
 }
 
 static int copy_chunks(struct copying *copying, struct sr_snapshot_writer *writer,
@@ -95,11 +95,11 @@ static int copy_chunks(struct copying *copying, struct sr_snapshot_writer *write
 {
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open(copying->reseal->store, &reader, err);
+    int status = sr_snapshot_reader_open(copying->reencrypt->store, &reader, err);
     while (status == SR_OK && !chunk.last) {
         status = sr_snapshot_reader_next(reader, &chunk, err);
         if (status == SR_LIMIT) {
-            status = sr_clock_sleep(100, copying->reseal->stop) ? SR_OK : status;
+            status = sr_clock_sleep(100, copying->reencrypt->stop) ? SR_OK : status;
         } else if (status == SR_OK) {
             status = pace(copying, chunk.data.size) ? sr_snapshot_writer_put(writer, &chunk, err)
                                                     : sr_err_set(err, SR_CLOSED, "the node stops");
@@ -123,10 +123,10 @@ static void *copy_main(void *arg)
     return NULL;
 }
 
-static int copy_snapshot(struct sr_reseal *reseal, const struct sr_store_options *store,
+static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_options *store,
                          uint64_t bytes, uint64_t bytes_per_second, struct sr_err *err)
 {
-    struct copying copying = {.reseal = reseal, .total = bytes, .err = err};
+    struct copying copying = {.reencrypt = reencrypt, .total = bytes, .err = err};
     copying.options = (struct sr_snapshot_writer_options){
         .dir = store->dir,
         .keyring = store->keyring,
@@ -150,14 +150,14 @@ static int copy_snapshot(struct sr_reseal *reseal, const struct sr_store_options
     return number == 0 ? copying.status : sr_err_errno(err, SR_AGAIN, number, "start a thread");
 }
 
-int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, struct sr_err *err)
+int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config, struct sr_err *err)
 {
     char path[PATH_BYTES];
     struct sr_store_options options = {
-        .dir = path_of(reseal, "/state", path),
-        .keyring = reseal->dir->keyring,
-        .cluster_id = reseal->dir->cluster_id,
-        .member_id = reseal->dir->member_id,
+        .dir = path_of(reencrypt, "/state", path),
+        .keyring = reencrypt->dir->keyring,
+        .cluster_id = reencrypt->dir->cluster_id,
+        .member_id = reencrypt->dir->member_id,
         .must_exist = true,
         .map_bytes = config->storage.map_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
@@ -167,11 +167,11 @@ int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, str
         .disk_reserve_bytes = 2 * config->storage.disk_reserve_bytes,
         .check_bytes_max = 1, /* the writer has checked all of it */
     };
-    const struct sr_store_metrics *metrics = sr_store_metrics(reseal->store);
+    const struct sr_store_metrics *metrics = sr_store_metrics(reencrypt->store);
     uint64_t bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
     uint64_t room = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
     uint64_t copy_bytes = bytes + bytes / 4;
-    if (reseal->may_use_reserve && room < copy_bytes + 2 * options.disk_reserve_bytes) {
+    if (reencrypt->may_use_reserve && room < copy_bytes + 2 * options.disk_reserve_bytes) {
         uint64_t spare = room > copy_bytes ? (room - copy_bytes) / 2 : 0;
         options.disk_reserve_bytes = spare > TRANSACTION_BYTES ? spare : TRANSACTION_BYTES;
     }
@@ -182,12 +182,12 @@ int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, str
                           " MiB of free disk, and there are %" PRIu64,
                           needed >> 20, room >> 20);
     }
-    sr_consensus_hold(reseal->consensus, sr_store_durable_index(reseal->store) + 1);
-    int status = make_place(reseal, err);
+    sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
+    int status = make_place(reencrypt, err);
     if (status == SR_OK) {
-        status = copy_snapshot(reseal, &options, bytes, config->keys.reseal_bytes_per_second, err);
+        status = copy_snapshot(reencrypt, &options, bytes, config->keys.reseal_bytes_per_second, err);
     }
-    return status == SR_OK ? sr_store_open(&options, &reseal->copy, err) : status;
+    return status == SR_OK ? sr_store_open(&options, &reencrypt->copy, err) : status;
 }
 
 /* ---- The log ---- */
@@ -203,66 +203,66 @@ struct following {
 /* At full speed the copy would take processors and disk from the clients. So it rests while it is
  * faster than the state by more than a half, and has worked for more than an eighth of the time. It
  * does not rest in the second half of the time that it is given. */
-static void rest(const struct sr_reseal *reseal, struct following *following)
+static void rest(const struct sr_reencrypt *reencrypt, struct following *following)
 {
-    uint64_t done = sr_store_applied_index(reseal->copy) - following->copy_index;
+    uint64_t done = sr_store_applied_index(reencrypt->copy) - following->copy_index;
     uint64_t now_ns = sr_clock_monotonic_ns();
     while (now_ns - following->began_ns < FOLLOW_NS_MAX / 2 &&
-           2 * done > 3 * (sr_store_applied_index(reseal->store) - following->state_index) &&
+           2 * done > 3 * (sr_store_applied_index(reencrypt->store) - following->state_index) &&
            following->rested_ns < (now_ns - following->began_ns) / 8 * 7 &&
-           sr_clock_sleep(1, reseal->stop)) {
+           sr_clock_sleep(1, reencrypt->stop)) {
         uint64_t before_ns = now_ns;
         now_ns = sr_clock_monotonic_ns();
         following->rested_ns += now_ns - before_ns;
     }
 }
 
-int sr_reseal_follow(struct sr_reseal *reseal, struct sr_err *err)
+int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
-    struct following following = {.copy_index = sr_store_applied_index(reseal->copy),
-                                  .state_index = sr_store_applied_index(reseal->store),
+    struct following following = {.copy_index = sr_store_applied_index(reencrypt->copy),
+                                  .state_index = sr_store_applied_index(reencrypt->store),
                                   .began_ns = sr_clock_monotonic_ns()};
     uint64_t until_ns = following.began_ns + FOLLOW_NS_MAX;
-    while (!atomic_load(reseal->stop)) {
+    while (!atomic_load(reencrypt->stop)) {
         uint64_t now_ns = sr_clock_monotonic_ns();
-        uint64_t applied = sr_store_applied_index(reseal->store);
-        uint64_t last = sr_store_applied_index(reseal->copy) + SLICE_ENTRIES;
-        bool durably = now_ns - reseal->flushed_ns > SR_FLUSH_INTERVAL_MS * MS_NS;
-        int status = sr_entries_replay(reseal->copy, reseal->log, last < applied ? last : applied,
+        uint64_t applied = sr_store_applied_index(reencrypt->store);
+        uint64_t last = sr_store_applied_index(reencrypt->copy) + SLICE_ENTRIES;
+        bool durably = now_ns - reencrypt->flushed_ns > SR_FLUSH_INTERVAL_MS * MS_NS;
+        int status = sr_entries_replay(reencrypt->copy, reencrypt->log, last < applied ? last : applied,
                                        durably, err);
         if (status != SR_OK) {
             return status;
         }
-        reseal->flushed_ns = durably ? sr_clock_monotonic_ns() : reseal->flushed_ns;
-        sr_consensus_hold(reseal->consensus, sr_store_durable_index(reseal->copy) + 1);
-        if (!sr_store_has_space(reseal->copy)) {
+        reencrypt->flushed_ns = durably ? sr_clock_monotonic_ns() : reencrypt->flushed_ns;
+        sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->copy) + 1);
+        if (!sr_store_has_space(reencrypt->copy)) {
             return sr_err_set(err, SR_NO_SPACE, "the disk has no room for the copy of the state");
         }
         if (last >= applied) {
-            atomic_store(&reseal->percent, 100);
+            atomic_store(&reencrypt->percent, 100);
             return SR_OK;
         }
         if (now_ns > until_ns) {
             return sr_err_set(err, SR_TIMEOUT, "clients write faster than the copy can follow");
         }
-        rest(reseal, &following);
+        rest(reencrypt, &following);
     }
     return sr_err_set(err, SR_CLOSED, "the node stops");
 }
 
 /* ---- The end ---- */
 
-static void close_copy(struct sr_reseal *reseal)
+static void close_copy(struct sr_reencrypt *reencrypt)
 {
-    sr_store_close(reseal->copy);
-    reseal->copy = NULL;
+    sr_store_close(reencrypt->copy);
+    reencrypt->copy = NULL;
 }
 
 /* Keys of subjects must not stay in free blocks (storage/mvcc/subject_file.h). */
-static void shred_subjects(const struct sr_reseal *reseal)
+static void shred_subjects(const struct sr_reencrypt *reencrypt)
 {
     char path[PATH_BYTES];
-    DIR *dir = opendir(path_of(reseal, "/state", path));
+    DIR *dir = opendir(path_of(reencrypt, "/state", path));
     if (dir == NULL) {
         return;
     }
@@ -278,35 +278,35 @@ static void shred_subjects(const struct sr_reseal *reseal)
     closedir(dir);
 }
 
-int sr_reseal_discard(struct sr_reseal *reseal, struct sr_err *err)
+int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char path[PATH_BYTES];
     int status = SR_OK;
-    close_copy(reseal);
-    atomic_store(&reseal->percent, 0);
-    if (access(path_of(reseal, "", path), F_OK) == 0) {
+    close_copy(reencrypt);
+    atomic_store(&reencrypt->percent, 0);
+    if (access(path_of(reencrypt, "", path), F_OK) == 0) {
         /* It may hold what the log is asked to forget. And an exchange must be durable before the
          * old state goes. */
-        sr_consensus_hold(reseal->consensus, 1);
-        status = sr_file_sync_dir(reseal->dir->path, err);
+        sr_consensus_hold(reencrypt->consensus, 1);
+        status = sr_file_sync_dir(reencrypt->dir->path, err);
         if (status == SR_OK) {
-            shred_subjects(reseal);
+            shred_subjects(reencrypt);
         }
-        status = status == SR_OK ? sr_copy_remove_slowly(path, reseal->stop, err) : status;
+        status = status == SR_OK ? sr_copy_remove_slowly(path, reencrypt->stop, err) : status;
     }
     if (status == SR_OK) {
-        sr_consensus_hold(reseal->consensus, 0);
+        sr_consensus_hold(reencrypt->consensus, 0);
     }
     return status;
 }
 
-static int compare(struct sr_reseal *reseal, struct sr_err *err)
+static int compare(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     uint8_t hashes[2][32];
     int64_t revisions[2];
     uint64_t indexes[2];
-    sr_store_state_hash(reseal->store, hashes[0], &revisions[0], &indexes[0]);
-    sr_store_state_hash(reseal->copy, hashes[1], &revisions[1], &indexes[1]);
+    sr_store_state_hash(reencrypt->store, hashes[0], &revisions[0], &indexes[0]);
+    sr_store_state_hash(reencrypt->copy, hashes[1], &revisions[1], &indexes[1]);
     return indexes[0] == indexes[1] && revisions[0] == revisions[1] &&
                    memcmp(hashes[0], hashes[1], sizeof(hashes[0])) == 0
                ? SR_OK
@@ -314,18 +314,18 @@ static int compare(struct sr_reseal *reseal, struct sr_err *err)
                             indexes[0]);
 }
 
-int sr_reencrypt_install(struct sr_reseal *reseal, struct sr_err *err)
+int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char path[PATH_BYTES];
-    path_of(reseal, "/state", path);
-    int status = sr_entries_replay(reseal->copy, reseal->log, sr_store_applied_index(reseal->store),
+    path_of(reencrypt, "/state", path);
+    int status = sr_entries_replay(reencrypt->copy, reencrypt->log, sr_store_applied_index(reencrypt->store),
                                    true, err);
-    status = status == SR_OK ? compare(reseal, err) : status;
-    close_copy(reseal);
+    status = status == SR_OK ? compare(reencrypt, err) : status;
+    close_copy(reencrypt);
     /* What is left of a member's snapshot may need the old key. */
-    status = status == SR_OK ? sr_incoming_discard(reseal->dir, err) : status;
+    status = status == SR_OK ? sr_incoming_discard(reencrypt->dir, err) : status;
     status = status == SR_OK ? sr_file_sync_dir(path, err) : status;
-    status = status == SR_OK ? exchange(path, reseal->dir->state_path, err) : status;
+    status = status == SR_OK ? exchange(path, reencrypt->dir->state_path, err) : status;
     status = status == SR_OK ? sr_file_sync_parent(path, err) : status;
-    return status == SR_OK ? sr_file_sync_dir(reseal->dir->path, err) : status;
+    return status == SR_OK ? sr_file_sync_dir(reencrypt->dir->path, err) : status;
 }

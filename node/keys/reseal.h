@@ -17,7 +17,7 @@
 #include "node/datadir/datadir.h"
 
 /* Its owner sets the first five fields. The others begin as zeros. */
-struct sr_reseal {
+struct sr_reencrypt {
     const struct sr_datadir *dir;
     struct sr_store *store;
     struct sr_raftlog *log;
@@ -32,13 +32,13 @@ struct sr_reseal {
 
 /* Make the copy, and hold the log for it. SR_NO_SPACE: the disk has no room for a second state.
  * After an error of this or the next function, discard the copy. */
-int sr_reseal_copy(struct sr_reseal *reseal, const struct sr_config *config, struct sr_err *err);
+int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config, struct sr_err *err);
 /* Apply the log to the copy, until it is close behind the state. */
-int sr_reseal_follow(struct sr_reseal *reseal, struct sr_err *err);
+int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err);
 /* Remove DIR/reseal, if it is there, and hold the log no longer. */
-int sr_reseal_discard(struct sr_reseal *reseal, struct sr_err *err);
+int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err);
 /* After consensus has stopped: apply the rest, and exchange the directories. From then on the store
  * can only be closed. SR_CORRUPT: the copy differs, and the state stays. */
-int sr_reencrypt_install(struct sr_reseal *reseal, struct sr_err *err);
+int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err);
 
 #endif

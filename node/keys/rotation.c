@@ -147,12 +147,12 @@ static void *rotation_main(void *arg)
                             [SR_BACKUP_SECRET_KEY] = {.tend = maintain_backup_secret, .every_ms = SECOND_MS}};
     uint64_t saved_ms = rotation->started_ms;
     struct sr_err err;
-    (void)sr_reseal_discard(&rotation->reseal, &err); /* the next step meets an error again */
-    while (!rotation->is_resealed && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
+    (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step meets an error again */
+    while (!rotation->is_reencrypted && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
         sr_turn_end(rotation);
         bool copy_is_taken = sr_defragment_step(rotation);
         for (enum sr_key_kind kind = SR_MASTER_KEY;
-             kind <= SR_BACKUP_SECRET_KEY && !rotation->is_resealed; kind++) {
+             kind <= SR_BACKUP_SECRET_KEY && !rotation->is_reencrypted; kind++) {
             if (kind != SR_DATA_KEY || !copy_is_taken) {
                 do_duty(rotation, kind, &duties[kind]);
             }
@@ -162,10 +162,10 @@ static void *rotation_main(void *arg)
             save_uses(rotation);
         }
     }
-    if (rotation->is_resealed) {
-        rotation->options.on_resealed(rotation->options.arg);
+    if (rotation->is_reencrypted) {
+        rotation->options.on_reencrypted(rotation->options.arg);
     }
-    while (rotation->is_resealed && sr_reseal_follow(&rotation->reseal, &err) == SR_OK) {
+    while (rotation->is_reencrypted && sr_reencrypt_catch_up(&rotation->reencrypt, &err) == SR_OK) {
         (void)sr_clock_sleep(ROUND_MS, &rotation->stop); /* the clients drain */
     }
     return NULL;
@@ -177,8 +177,8 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     struct sr_rotation *rotation = sr_zalloc(sizeof(*rotation));
     rotation->options = *options;
     rotation->started_ms = sr_rotation_now_ms();
-    rotation->forget_index = sr_raftlog_last_of_former_keys(options->log);
-    rotation->reseal = (struct sr_reseal){.dir = options->dir,
+    rotation->forget_index = sr_raftlog_last_retired_key_index(options->log);
+    rotation->reencrypt = (struct sr_reencrypt){.dir = options->dir,
                                           .store = options->store,
                                           .log = options->log,
                                           .consensus = options->consensus,
@@ -218,8 +218,8 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
     if (is_healthy) {
         save_uses(rotation);
     }
-    if (is_healthy && rotation->is_resealed) {
-        if (sr_reencrypt_install(&rotation->reseal, &err) == SR_OK) {
+    if (is_healthy && rotation->is_reencrypted) {
+        if (sr_reencrypt_install(&rotation->reencrypt, &err) == SR_OK) {
             sr_log(SR_LOG_INFO, "keys", "the resealed state is in place", "");
         } else {
             sr_log(SR_LOG_ERROR, "keys", "the resealed state is not taken", "reason=\"%s\"",
@@ -227,7 +227,7 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
             install_failure = err;
         }
     }
-    sr_store_close(rotation->reseal.copy);
+    sr_store_close(rotation->reencrypt.copy);
     pthread_mutex_destroy(&rotation->changing);
     pthread_mutex_destroy(&rotation->mutex);
     sr_free(rotation);

@@ -26,7 +26,7 @@ struct sr_rotation_options {
     const atomic_bool *stopping;            /* the node is shutting down */
     /* The state is resealed, and it is this node's turn: stop gracefully, and start again. Called
      * once, on the thread. */
-    void (*on_resealed)(void *arg);
+    void (*on_reencrypted)(void *arg);
     void *arg;
 };
 
@@ -39,7 +39,7 @@ void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config 
 /* End the thread, and refuse changes. After the proposer has stopped, and before the controller and
  * consensus do. NULL is fine. */
 void sr_rotation_stop(struct sr_rotation *rotation);
-/* Right before store and log are closed. After on_resealed, and if the node @is_healthy, this puts
+/* Right before store and log are closed. After on_reencrypted, and if the node @is_healthy, this puts
  * the resealed state into place. NULL is fine. */
 void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy);
 

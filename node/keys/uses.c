@@ -25,7 +25,7 @@ static const char *path_of(const struct sr_rotation *rotation, char out[PATH_BYT
 /* Each frame has a sync of its own. */
 static uint64_t since_start(const struct sr_rotation *rotation)
 {
-    return sr_store_sealed(rotation->options.store) +
+    return sr_store_encrypted_count(rotation->options.store) +
            sr_counter_read(&sr_raftlog_metrics(rotation->options.log)->syncs);
 }
 

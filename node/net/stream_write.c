@@ -42,7 +42,7 @@ static void writing_failed(struct sr_stream *stream, int failure)
 }
 
 /* Seal all of plain. False when the stream can write no more; if it was open, it is ending now. */
-static bool seal_plain(struct sr_stream *stream)
+static bool encrypt_plain(struct sr_stream *stream)
 {
     if (stream->is_tls_failed) {
         sr_buf_clear(&stream->plain); /* whoever saw TLS fail is about to end the stream */
@@ -53,11 +53,11 @@ static bool seal_plain(struct sr_stream *stream)
     }
     size_t records = stream->plain.size / SSL3_RT_MAX_PLAIN_LENGTH + 1;
     sr_buf_reserve(&stream->cipher, stream->plain.size + records * RECORD_OVERHEAD);
-    size_t sealed = 0;
+    size_t encrypted = 0;
     ERR_clear_error();
-    int done = SSL_write_ex(stream->ssl, stream->plain.data, stream->plain.size, &sealed);
+    int done = SSL_write_ex(stream->ssl, stream->plain.data, stream->plain.size, &encrypted);
     if (done == 1) {
-        sr_check(sealed == stream->plain.size);
+        sr_check(encrypted == stream->plain.size);
         empty_buf(&stream->plain);
         return true;
     }
@@ -157,7 +157,7 @@ void sr_stream_flush(struct sr_stream *stream)
         stream->is_flush_due = true;
         return;
     }
-    if (!seal_plain(stream)) {
+    if (!encrypt_plain(stream)) {
         return;
     }
     stream_send(stream);
@@ -182,7 +182,7 @@ void stream_finish_sending(struct sr_stream *stream)
     if (stream->is_writing || stream->is_shut) {
         return;
     }
-    if (seal_plain(stream)) {
+    if (encrypt_plain(stream)) {
         ERR_clear_error();
         SSL_shutdown(stream->ssl);
     }

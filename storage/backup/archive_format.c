@@ -97,61 +97,61 @@ int sr_archive_peek(const void *data, size_t size, struct sr_archive_header *ret
 
 /* ---- Pieces ---- */
 
-int sr_archive_seal_open(struct sr_archive_seal *seal, const uint8_t dek[SR_KEY_BYTES],
+int sr_archive_cipher_init(struct sr_archive_cipher *cipher, const uint8_t archive_key[SR_KEY_BYTES],
                          struct sr_bytes header, struct sr_err *err)
 {
     struct sr_bytes salt = {header.data + SALT_AT, SR_SALT_BYTES};
     uint8_t key[SR_KEY_BYTES];
     int status;
 
-    if (EVP_Digest(header.data, header.size, seal->header_hash, NULL, EVP_sha256(), NULL) != 1) {
+    if (EVP_Digest(header.data, header.size, cipher->header_hash, NULL, EVP_sha256(), NULL) != 1) {
         return sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     }
-    status = sr_hkdf((struct sr_bytes){dek, SR_KEY_BYTES}, salt, sr_bytes_of(LABEL), key, err);
+    status = sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(LABEL), key, err);
     if (status == SR_OK) {
-        seal->sealer = sr_sealer_new(key);
-        seal->digest_key = sr_secret_alloc(SR_KEY_BYTES);
-        status = sr_hkdf((struct sr_bytes){dek, SR_KEY_BYTES}, salt, sr_bytes_of(DIGEST_LABEL),
-                         seal->digest_key, err);
+        cipher->aead = sr_aead_new(key);
+        cipher->digest_key = sr_secret_alloc(SR_KEY_BYTES);
+        status = sr_hkdf((struct sr_bytes){archive_key, SR_KEY_BYTES}, salt, sr_bytes_of(DIGEST_LABEL),
+                         cipher->digest_key, err);
     }
-    seal->piece = 0;
+    cipher->piece = 0;
     sr_secret_wipe(key, sizeof(key));
     return status;
 }
 
-static int key_hash(const struct sr_archive_seal *seal, const char *purpose, const uint8_t hash[32],
+static int key_hash(const struct sr_archive_cipher *cipher, const char *purpose, const uint8_t hash[32],
                     uint8_t ret[32], struct sr_err *err)
 {
-    return sr_hkdf((struct sr_bytes){seal->digest_key, SR_KEY_BYTES}, sr_bytes_of(purpose),
+    return sr_hkdf((struct sr_bytes){cipher->digest_key, SR_KEY_BYTES}, sr_bytes_of(purpose),
                    (struct sr_bytes){hash, 32}, ret, err);
 }
 
-int sr_archive_key_hashes(const struct sr_archive_seal *seal, struct sr_archive_info *info,
+int sr_archive_key_hashes(const struct sr_archive_cipher *cipher, struct sr_archive_info *info,
                           struct sr_err *err)
 {
-    int status = key_hash(seal, "content", info->content, info->keyed_content, err);
-    return status == SR_OK ? key_hash(seal, "state", info->state_hash, info->keyed_state, err)
+    int status = key_hash(cipher, "content", info->content, info->keyed_content, err);
+    return status == SR_OK ? key_hash(cipher, "state", info->state_hash, info->keyed_state, err)
                            : status;
 }
 
-void sr_archive_seal_close(struct sr_archive_seal *seal)
+void sr_archive_cipher_close(struct sr_archive_cipher *cipher)
 {
-    if (seal->digest_key != NULL) {
-        sr_secret_free(seal->digest_key, SR_KEY_BYTES);
+    if (cipher->digest_key != NULL) {
+        sr_secret_free(cipher->digest_key, SR_KEY_BYTES);
     }
-    sr_sealer_free(seal->sealer);
-    *seal = (struct sr_archive_seal){0};
+    sr_aead_free(cipher->aead);
+    *cipher = (struct sr_archive_cipher){0};
 }
 
-static void make_aad(const struct sr_archive_seal *seal, const uint8_t *word,
+static void make_aad(const struct sr_archive_cipher *cipher, const uint8_t *word,
                      uint8_t aad[AAD_BYTES])
 {
-    memcpy(aad, seal->header_hash, 32);
-    sr_put_u64(aad + 32, seal->piece);
+    memcpy(aad, cipher->header_hash, 32);
+    sr_put_u64(aad + 32, cipher->piece);
     memcpy(aad + 40, word, SR_ARCHIVE_PREFIX_BYTES);
 }
 
-int sr_archive_piece_seal(struct sr_archive_seal *seal, uint8_t *piece, size_t size, bool last,
+int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *piece, size_t size, bool last,
                           struct sr_err *err)
 {
     uint8_t *bytes = piece + SR_ARCHIVE_PREFIX_BYTES;
@@ -160,24 +160,24 @@ int sr_archive_piece_seal(struct sr_archive_seal *seal, uint8_t *piece, size_t s
 
     sr_check(size > 0 && size <= SR_ARCHIVE_PIECE_BYTES);
     sr_put_u32(piece, (uint32_t)size | (last ? SR_ARCHIVE_LAST : 0));
-    make_aad(seal, piece, aad);
-    seal->piece = sr_sealer_next(seal->sealer);
-    status = sr_seal(seal->sealer, SR_DOMAIN_ARCHIVE, seal->piece, aad, sizeof(aad), bytes, size,
+    make_aad(cipher, piece, aad);
+    cipher->piece = sr_aead_next_counter(cipher->aead);
+    status = sr_aead_encrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->piece, aad, sizeof(aad), bytes, size,
                      bytes, err);
-    seal->piece++;
+    cipher->piece++;
     return status;
 }
 
-int sr_archive_piece_open(struct sr_archive_seal *seal, uint8_t *piece, struct sr_err *err)
+int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *piece, struct sr_err *err)
 {
     size_t size = sr_get_u32(piece) & ~SR_ARCHIVE_LAST;
     uint8_t *bytes = piece + SR_ARCHIVE_PREFIX_BYTES;
     uint8_t aad[AAD_BYTES];
     int status;
 
-    make_aad(seal, piece, aad);
-    status = sr_unseal(seal->sealer, SR_DOMAIN_ARCHIVE, seal->piece, aad, sizeof(aad), bytes, size,
+    make_aad(cipher, piece, aad);
+    status = sr_aead_decrypt(cipher->aead, SR_DOMAIN_ARCHIVE, cipher->piece, aad, sizeof(aad), bytes, size,
                        bytes, err);
-    seal->piece++;
+    cipher->piece++;
     return status;
 }

@@ -30,26 +30,26 @@ int sr_archive_header_unpack(const uint8_t *data, struct sr_archive_header *ret,
                              uint32_t *ret_wrapped_size, struct sr_err *err);
 
 /* Encrypts or decrypts the pieces of one archive, in order. */
-struct sr_archive_seal {
-    struct sr_sealer *sealer;
+struct sr_archive_cipher {
+    struct sr_aead *aead;
     uint8_t *digest_key; /* SR_KEY_BYTES of secret memory */
     uint8_t header_hash[32];
     uint64_t piece; /* the next one */
 };
 
 /* @header: the whole header, wrapped keys included. SR_CRYPTO. */
-int sr_archive_seal_open(struct sr_archive_seal *seal, const uint8_t dek[SR_KEY_BYTES],
+int sr_archive_cipher_init(struct sr_archive_cipher *cipher, const uint8_t archive_key[SR_KEY_BYTES],
                          struct sr_bytes header, struct sr_err *err);
-void sr_archive_seal_close(struct sr_archive_seal *seal); /* wipes; a zeroed one is fine */
+void sr_archive_cipher_close(struct sr_archive_cipher *cipher); /* wipes; a zeroed one is fine */
 
 /* Set the keyed hashes of @info from its plain ones. SR_CRYPTO. */
-int sr_archive_key_hashes(const struct sr_archive_seal *seal, struct sr_archive_info *info,
+int sr_archive_key_hashes(const struct sr_archive_cipher *cipher, struct sr_archive_info *info,
                           struct sr_err *err);
 
 /* Encrypt @piece in place. It has room for the word, then @size bytes, then room for the tag. */
-int sr_archive_piece_seal(struct sr_archive_seal *seal, uint8_t *piece, size_t size, bool last,
+int sr_archive_block_encrypt(struct sr_archive_cipher *cipher, uint8_t *piece, size_t size, bool last,
                           struct sr_err *err);
 /* Decrypt @piece in place. Its word says how many bytes it has. SR_CORRUPT. */
-int sr_archive_piece_open(struct sr_archive_seal *seal, uint8_t *piece, struct sr_err *err);
+int sr_archive_block_decrypt(struct sr_archive_cipher *cipher, uint8_t *piece, struct sr_err *err);
 
 #endif

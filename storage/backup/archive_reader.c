@@ -15,12 +15,12 @@
 #include "storage/backup/archive_check.h"
 #include "storage/backup/archive_format.h"
 
-#define PIECE_ROOM (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_SEAL_TAG_BYTES)
+#define PIECE_ROOM (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
 
 struct sr_archive_reader {
     const struct sr_archive_source *source;
     struct sr_archive_header header;
-    struct sr_archive_seal seal;
+    struct sr_archive_cipher cipher;
     struct sr_archive_check check;
     ZSTD_DCtx *zstd;
     uint8_t *piece;
@@ -85,20 +85,20 @@ static int read_header(struct sr_archive_reader *reader, struct sr_buf *packed, 
     return status;
 }
 
-static int open_seal(struct sr_archive_reader *reader, const struct sr_archive_keys *keys,
+static int init_cipher(struct sr_archive_reader *reader, const struct sr_archive_keys *keys,
                      const struct sr_buf *packed, struct sr_err *err)
 {
     struct sr_bytes context = {packed->data, SR_ARCHIVE_CONTEXT_BYTES};
     struct sr_bytes wrapped = {packed->data + SR_ARCHIVE_HEADER_BYTES,
                                packed->size - SR_ARCHIVE_HEADER_BYTES};
-    uint8_t *dek = sr_secret_alloc(SR_KEY_BYTES);
-    int status = keys->unwrap(keys->arg, wrapped, context, dek, err);
+    uint8_t *archive_key = sr_secret_alloc(SR_KEY_BYTES);
+    int status = keys->unwrap(keys->arg, wrapped, context, archive_key, err);
 
     if (status == SR_OK) {
-        status = sr_archive_seal_open(&reader->seal, dek,
+        status = sr_archive_cipher_init(&reader->cipher, archive_key,
                                       (struct sr_bytes){packed->data, packed->size}, err);
     }
-    sr_secret_free(dek, SR_KEY_BYTES);
+    sr_secret_free(archive_key, SR_KEY_BYTES);
     return status;
 }
 
@@ -125,7 +125,7 @@ int sr_archive_reader_open(const struct sr_archive_source *source,
     reader->source = source;
     status = read_header(reader, &packed, err);
     if (status == SR_OK) {
-        status = open_seal(reader, keys, &packed, err);
+        status = init_cipher(reader, keys, &packed, err);
     }
     if (status == SR_OK) {
         status = open_zstd(reader, err);
@@ -152,7 +152,7 @@ void sr_archive_reader_close(struct sr_archive_reader *reader)
         sr_secret_wipe(reader->chunk, reader->chunk_used);
     }
     ZSTD_freeDCtx(reader->zstd);
-    sr_archive_seal_close(&reader->seal);
+    sr_archive_cipher_close(&reader->cipher);
     sr_free(reader->piece);
     sr_free(reader->chunk);
     sr_free(reader);
@@ -194,10 +194,10 @@ static int read_piece(struct sr_archive_reader *reader, struct sr_err *err)
         (!reader->last_piece && size != SR_ARCHIVE_PIECE_BYTES)) {
         return sr_err_set(err, SR_CORRUPT, "it has %zu bytes", size);
     }
-    note_used(&reader->piece_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_SEAL_TAG_BYTES);
-    status = get_all(reader, bytes, size + SR_SEAL_TAG_BYTES, err);
+    note_used(&reader->piece_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES);
+    status = get_all(reader, bytes, size + SR_AEAD_TAG_BYTES, err);
     if (status == SR_OK) {
-        status = sr_archive_piece_open(&reader->seal, reader->piece, err);
+        status = sr_archive_block_decrypt(&reader->cipher, reader->piece, err);
     }
     reader->in = (ZSTD_inBuffer){bytes, size, 0};
     return status;
@@ -217,7 +217,7 @@ static int check_frame(const ZSTD_inBuffer *in, struct sr_err *err)
 
 static int next_piece(struct sr_archive_reader *reader, struct sr_err *err)
 {
-    uint64_t number = reader->seal.piece;
+    uint64_t number = reader->cipher.piece;
     int status;
 
     if (reader->last_piece) {
@@ -321,7 +321,7 @@ static int read_end(struct sr_archive_reader *reader, struct sr_err *err)
         status = sr_err_set(err, SR_CORRUPT, "its trailer is missing");
     }
     status = status == SR_OK ? check_nothing_left(reader, err) : status;
-    return status == SR_OK ? sr_archive_key_hashes(&reader->seal, &reader->check.info, err)
+    return status == SR_OK ? sr_archive_key_hashes(&reader->cipher, &reader->check.info, err)
                            : status;
 }
 

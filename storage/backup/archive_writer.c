@@ -24,7 +24,7 @@
 
 struct writer {
     const struct sr_archive_sink *sink;
-    struct sr_archive_seal seal;
+    struct sr_archive_cipher cipher;
     struct sr_archive_check check;
     ZSTD_CCtx *zstd;
     uint8_t *piece; /* word, SR_ARCHIVE_PIECE_BYTES, tag */
@@ -32,7 +32,7 @@ struct writer {
     uint64_t bytes;
 };
 
-#define PIECE_ROOM (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_SEAL_TAG_BYTES)
+#define PIECE_ROOM (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
 
 /* ---- Begin and end ---- */
 
@@ -43,7 +43,7 @@ static int put_bytes(struct writer *writer, const void *data, size_t size, struc
 }
 
 static int make_header(const struct sr_archive_header *header, const struct sr_archive_keys *keys,
-                       const uint8_t dek[SR_KEY_BYTES], struct sr_buf *out, struct sr_err *err)
+                       const uint8_t archive_key[SR_KEY_BYTES], struct sr_buf *out, struct sr_err *err)
 {
     uint8_t salt[SR_SALT_BYTES];
     struct sr_buf wrapped = {0};
@@ -51,7 +51,7 @@ static int make_header(const struct sr_archive_header *header, const struct sr_a
 
     sr_random_bytes(salt, sizeof(salt));
     sr_archive_header_pack(header, salt, out);
-    status = keys->wrap(keys->arg, dek, (struct sr_bytes){out->data, out->size}, &wrapped, err);
+    status = keys->wrap(keys->arg, archive_key, (struct sr_bytes){out->data, out->size}, &wrapped, err);
     if (status == SR_OK && wrapped.size > SR_ARCHIVE_WRAPPED_BYTES_MAX) {
         status = sr_err_set(err, SR_LIMIT, "wrapped keys of %zu bytes", wrapped.size);
     }
@@ -64,19 +64,19 @@ static int make_header(const struct sr_archive_header *header, const struct sr_a
 static int begin_archive(struct writer *writer, struct sr_archive_header *header,
                          const struct sr_archive_keys *keys, struct sr_err *err)
 {
-    uint8_t *dek = sr_secret_alloc(SR_KEY_BYTES);
+    uint8_t *archive_key = sr_secret_alloc(SR_KEY_BYTES);
     struct sr_buf packed = {0};
     int status;
 
-    sr_random_bytes(dek, SR_KEY_BYTES);
+    sr_random_bytes(archive_key, SR_KEY_BYTES);
     sr_random_bytes(header->id, sizeof(header->id));
     sr_archive_check_begin(&writer->check, header);
-    status = make_header(header, keys, dek, &packed, err);
+    status = make_header(header, keys, archive_key, &packed, err);
     if (status == SR_OK) {
-        status = sr_archive_seal_open(&writer->seal, dek,
+        status = sr_archive_cipher_init(&writer->cipher, archive_key,
                                       (struct sr_bytes){packed.data, packed.size}, err);
     }
-    sr_secret_free(dek, SR_KEY_BYTES);
+    sr_secret_free(archive_key, SR_KEY_BYTES);
     if (status == SR_OK) {
         status = put_bytes(writer, packed.data, packed.size, err);
     }
@@ -107,7 +107,7 @@ static void writer_close(struct writer *writer)
         sr_secret_wipe(writer->piece, PIECE_ROOM);
     }
     sr_free(writer->piece);
-    sr_archive_seal_close(&writer->seal);
+    sr_archive_cipher_close(&writer->cipher);
 }
 
 /* ---- Pieces ---- */
@@ -115,13 +115,13 @@ static void writer_close(struct writer *writer)
 static int put_piece(struct writer *writer, bool last, struct sr_err *err)
 {
     size_t size = writer->filled;
-    int status = sr_archive_piece_seal(&writer->seal, writer->piece, size, last, err);
+    int status = sr_archive_block_encrypt(&writer->cipher, writer->piece, size, last, err);
 
     writer->filled = 0;
     if (status != SR_OK) {
         return status;
     }
-    return put_bytes(writer, writer->piece, SR_ARCHIVE_PREFIX_BYTES + size + SR_SEAL_TAG_BYTES,
+    return put_bytes(writer, writer->piece, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES,
                      err);
 }
 
@@ -233,7 +233,7 @@ static int write_archive(const struct stream *stream, struct sr_archive_header *
         status = write_stream(&writer, stream, err);
     }
     if (status == SR_OK) {
-        status = sr_archive_key_hashes(&writer.seal, &writer.check.info, err);
+        status = sr_archive_key_hashes(&writer.cipher, &writer.check.info, err);
     }
     if (status == SR_OK) {
         *ret = writer.check.info;

@@ -106,8 +106,8 @@ static int download(struct sr_audit_segment_reader *reader, const struct sr_audi
         struct sr_err why = {0};
         int got = SR_KEY;
         for (size_t k = 0; got == SR_KEY && k < reader->key_count; k++) {
-            struct sr_archive_keyring ring = {.recovery_private = reader->keys[k]};
-            got = sr_subject_keys_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER, &ring,
+            struct sr_archive_keyring keyring = {.recovery_private = reader->keys[k]};
+            got = sr_subject_keys_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER, &keyring,
                                       &reader->plain, &why);
         }
         if (got != SR_NOT_FOUND) {

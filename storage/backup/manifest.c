@@ -30,18 +30,18 @@ static ProtobufCBinaryData lend(const uint8_t *bytes, size_t size)
 
 /* ---- Making ---- */
 
-static void add_keys(struct sr_manifest_draft *draft, const struct sr_archive_keyring *ring)
+static void add_keys(struct sr_manifest_draft *draft, const struct sr_archive_keyring *keyring)
 {
     Strongroom__Manifest *manifest = &draft->manifest;
-    sr_check(ring->recovery_count <= SR_RECOVERY_KEYS_MAX);
-    if (ring->secret != NULL) {
-        manifest->archive_kek_id = lend(ring->secret->kek_id, SR_KEY_ID_BYTES);
+    sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
+    if (keyring->secret != NULL) {
+        manifest->archive_kek_id = lend(keyring->secret->kek_id, SR_KEY_ID_BYTES);
     }
-    for (size_t i = 0; i < ring->recovery_count; i++) {
-        draft->recovery_ids[i] = lend(ring->recovery[i].id, SR_KEY_ID_BYTES);
+    for (size_t i = 0; i < keyring->recovery_count; i++) {
+        draft->recovery_ids[i] = lend(keyring->recovery[i].id, SR_KEY_ID_BYTES);
     }
     manifest->recovery_key_ids = draft->recovery_ids;
-    manifest->n_recovery_key_ids = ring->recovery_count;
+    manifest->n_recovery_key_ids = keyring->recovery_count;
 }
 
 static void add_digests(struct sr_manifest_draft *draft, const struct sr_archive_digests *digests)
@@ -88,7 +88,7 @@ static void add_info(struct sr_manifest_draft *draft)
 void sr_manifest_draft_init(struct sr_manifest_draft *draft, uint64_t sequence,
                             const struct sr_archive_info *info,
                             const struct sr_archive_digests *digests,
-                            const struct sr_archive_keyring *ring)
+                            const struct sr_archive_keyring *keyring)
 {
     memset(draft, 0, sizeof(*draft));
     strongroom__manifest__init(&draft->manifest);
@@ -97,7 +97,7 @@ void sr_manifest_draft_init(struct sr_manifest_draft *draft, uint64_t sequence,
     draft->manifest.sequence = sequence;
     add_info(draft);
     add_digests(draft, digests);
-    add_keys(draft, ring);
+    add_keys(draft, keyring);
     sr_object_name(info->header.cluster_id, info->header.kind, sequence, info->header.revision,
                    SR_OBJECT_ARCHIVE, draft->object);
     draft->manifest.object = draft->object;

@@ -76,13 +76,13 @@ struct sr_manifest_draft {
     Strongroom__FormerKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 /* Fill in what the archive says of itself: format, kind, ids, revisions, hashes, size, digests,
- * object name, and the key ids of @ring. @digests and @ring are borrowed until close. The caller
+ * object name, and the key ids of @keyring. @digests and @keyring are borrowed until close. The caller
  * sets the rest of draft->manifest: cluster_name, member_id, target, base_archive_id, kept,
  * oldest_sequence, region, begun_ms, ended_ms, and newest_change_ms if it has a better value. */
 void sr_manifest_draft_init(struct sr_manifest_draft *draft, uint64_t sequence,
                             const struct sr_archive_info *info,
                             const struct sr_archive_digests *digests,
-                            const struct sr_archive_keyring *ring);
+                            const struct sr_archive_keyring *keyring);
 /* Chain the manifest to the one before it, of the same target and kind. Do not call this for the
  * first one. @sha256 is borrowed. */
 void sr_manifest_draft_follow(struct sr_manifest_draft *draft, uint64_t sequence,

@@ -122,7 +122,7 @@ bool sr_plan_stops_within(const struct sr_plan *plan);
 /* The latest time at which the content of an archive was written; 0: not known. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest);
 /* Whether @key decrypts the archive, according to @manifest. */
-bool sr_plan_opens(const struct sr_manifest *manifest, const struct sr_recovery_public *key);
+bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key);
 /* Check that @key decrypts all steps, according to their manifests. SR_KEY names the keys that
  * would. */
 int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_public *key,

@@ -85,7 +85,7 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     sr_statehash_event(staged->hash, version->key, version->value, header);
     staged->next_sub = header->sub + 1;
     staged->versions++;
-    staged->has_sealed |= header->sealed;
+    staged->has_encrypted |= header->encrypted;
     return SR_OK;
 }
 

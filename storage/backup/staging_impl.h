@@ -33,7 +33,7 @@ struct sr_staged {
     /* What is there. */
     struct sr_state state; /* index, term, compact revision: of the last archive that is whole */
     uint32_t next_sub;     /* with state.revision: the next version to take */
-    bool has_sealed;       /* changes had values of subjects */
+    bool has_encrypted;       /* changes had values of subjects */
     bool original;         /* state.hash is that of the old cluster */
     uint64_t versions;
     uint64_t requests;

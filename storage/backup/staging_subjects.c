@@ -56,12 +56,12 @@ static int take_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err *e
     return status;
 }
 
-/* As sr_subject_open. A value that is not sealed is older than any erasure of its subject. */
+/* As sr_subject_decrypt. A value that is not sealed is older than any erasure of its subject. */
 static int judge(struct sweep *sweep, const struct sr_events *event)
 {
     struct sr_subject_cipher *cipher = sr_view_cipher(event->view);
     struct sr_subjects *table = sweep->store->subjects;
-    if (!event->version.sealed) {
+    if (!event->version.encrypted) {
         struct sr_bytes prefix = {
             event->key.data, sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
         if (prefix.size == 0 || event->version.tombstone) {
@@ -72,7 +72,7 @@ static int judge(struct sweep *sweep, const struct sr_events *event)
     }
     struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
     sr_buf_reserve(&sweep->plain, event->value.size);
-    int status = sr_subject_open(cipher, event->key, event->value, sweep->plain.data, NULL);
+    int status = sr_subject_decrypt(cipher, event->key, event->value, sweep->plain.data, NULL);
     return status == SR_OK && !sr_subjects_add(table, &subject) ? SR_KEY : status;
 }
 
@@ -84,7 +84,7 @@ static int look_at(struct sweep *sweep, const struct sr_events *event, struct sr
         return SR_OK;
     }
 
-    sweep->must_compact |= verdict == SR_KEY || !event->version.sealed;
+    sweep->must_compact |= verdict == SR_KEY || !event->version.encrypted;
     int status = sr_view_get_any(event->view, event->key, INT64_MAX, &live, err);
     if (status == SR_OK && live.mod_revision == event->version.mod_revision) {
         sr_buf_append_u16(&sweep->doomed, (uint16_t)event->key.size);
@@ -202,7 +202,7 @@ int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err)
     struct sr_store *store = staged->writer->store;
     struct sweep sweep = {.staged = staged, .store = store};
     int status = take_keys(&sweep, staged->options.subject_keys, err);
-    if (status != SR_OK || (store->parts[SR_PART_ERASURE] == NULL && !staged->has_sealed)) {
+    if (status != SR_OK || (store->parts[SR_PART_ERASURE] == NULL && !staged->has_encrypted)) {
         return status;
     }
     status = sr_pin_begin(store, &staged->pin, err);

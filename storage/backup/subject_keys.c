@@ -28,7 +28,7 @@ void sr_subject_keys_name(struct sr_subject_keys_name *name)
                    FOLDER "/%016" PRIx64 "/%016" PRIx64 "-%08" PRIx32 "-%016" PRIx64 "-%08" PRIx32
                           "-%016" PRIx64 ".srk",
                    name->lineage, name->cluster_id, name->point.epoch, name->index,
-                   name->point.rows, name->sealing);
+                   name->point.rows, name->key_tag);
 }
 
 /* The number behind the next character. */
@@ -48,7 +48,7 @@ bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
     ret->point.epoch = (uint32_t)take_number(&at);
     ret->index = take_number(&at);
     ret->point.rows = (uint32_t)take_number(&at);
-    ret->sealing = take_number(&at);
+    ret->key_tag = take_number(&at);
     sr_subject_keys_name(ret);
     return strcmp(ret->text, text) == 0;
 }
@@ -73,22 +73,22 @@ static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureRecord 
     return status;
 }
 
-static int seal_plain(const char *name, const struct sr_archive_keyring *ring, struct sr_buf *file,
+static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *keyring, struct sr_buf *file,
                       struct sr_buf *ret_wrapped, struct sr_err *err)
 {
-    struct sr_archive_keys keys = sr_archive_keys_of(ring);
+    struct sr_archive_keys keys = sr_archive_keys_of(keyring);
     uint8_t key[SR_KEY_BYTES];
     size_t size = file->size;
     sr_random_bytes(key, sizeof(key));
-    struct sr_sealer *sealer = sr_sealer_new(key);
+    struct sr_aead *aead = sr_aead_new(key);
     int status = keys.wrap(keys.arg, key, sr_bytes_of(name), ret_wrapped, err);
     sr_secret_wipe(key, sizeof(key));
-    (void)sr_buf_extend(file, SR_SEAL_TAG_BYTES);
+    (void)sr_buf_extend(file, SR_AEAD_TAG_BYTES);
     if (status == SR_OK) {
-        status = sr_seal(sealer, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size, file->data,
+        status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size, file->data,
                          err);
     }
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return status;
 }
 
@@ -101,7 +101,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     uint8_t digest[SR_SHA256_BYTES];
     char object[SR_TARGET_NAME_MAX];
     struct sr_buf payload = {0};
-    size_t sealed_size = file->size;
+    size_t ciphertext_size = file->size;
     int status = sr_sha256((struct sr_bytes){file->data, file->size}, digest, err);
     if (status != SR_OK) {
         return status;
@@ -118,19 +118,19 @@ static int sign(const char *name, const struct sr_buf *wrapped,
         &said, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&said)));
     status = sr_signed_pack(LABEL, secret->signing_seed,
                             (struct sr_bytes){payload.data, payload.size}, file, err);
-    sr_buf_append_u32(file, (uint32_t)(file->size - sealed_size));
+    sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
     sr_buf_close(&payload);
     return status;
 }
 
-int sr_object_encrypt(const char *name, const struct sr_archive_keyring *ring,
+int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring,
                       const Strongroom__OffsiteRecord *catalog, struct sr_buf *file,
                       struct sr_err *err)
 {
     struct sr_buf wrapped = {0};
-    int status = seal_plain(name, ring, file, &wrapped, err);
+    int status = encrypt_plaintext(name, keyring, file, &wrapped, err);
     if (status == SR_OK) {
-        status = sign(name, &wrapped, ring->secret, catalog, file, err);
+        status = sign(name, &wrapped, keyring->secret, catalog, file, err);
     }
     sr_buf_close(&wrapped);
     return status;
@@ -138,12 +138,12 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *ring,
 
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureRecord *record, struct sr_subjects *table,
-                         const struct sr_archive_keyring *ring,
+                         const struct sr_archive_keyring *keyring,
                          const Strongroom__OffsiteRecord *catalog, struct sr_buf *ret_file,
                          struct sr_err *err)
 {
     int status = pack_plain(name->point, *record, table, ret_file, err);
-    return status == SR_OK ? sr_object_encrypt(name->text, ring, catalog, ret_file, err) : status;
+    return status == SR_OK ? sr_object_encrypt(name->text, keyring, catalog, ret_file, err) : status;
 }
 
 /* ---- Opening ---- */
@@ -171,13 +171,13 @@ static bool is_trusted(const Strongroom__SubjectKeys *said, const uint8_t signer
 }
 
 static int check_said(const Strongroom__SubjectKeys *said, const char *name,
-                      const struct sr_buf *sealed, struct sr_err *err)
+                      const struct sr_buf *ciphertext, struct sr_err *err)
 {
     uint8_t digest[SR_SHA256_BYTES];
     if (strcmp(said->object, name) != 0) {
         return sr_err_set(err, SR_CORRUPT, "swapped: it was signed under another name");
     }
-    int status = sr_sha256((struct sr_bytes){sealed->data, sealed->size}, digest, err);
+    int status = sr_sha256((struct sr_bytes){ciphertext->data, ciphertext->size}, digest, err);
     if (status == SR_OK && (said->sha256.len != sizeof(digest) ||
                             memcmp(digest, said->sha256.data, sizeof(digest)) != 0)) {
         return sr_err_set(err, SR_CORRUPT, "edited: its bytes are not those that were signed");
@@ -185,12 +185,12 @@ static int check_said(const Strongroom__SubjectKeys *said, const char *name,
     return status;
 }
 
-static int unseal(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_SIGNING_BYTES],
-                  const struct sr_archive_keyring *ring, struct sr_buf *file, struct sr_err *err)
+static int decrypt(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_SIGNING_BYTES],
+                  const struct sr_archive_keyring *keyring, struct sr_buf *file, struct sr_err *err)
 {
-    struct sr_archive_keys keys = sr_archive_keys_of(ring);
+    struct sr_archive_keys keys = sr_archive_keys_of(keyring);
     uint8_t key[SR_KEY_BYTES];
-    if (ring->secret != NULL && memcmp(ring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
+    if (keyring->secret != NULL && memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
         return sr_err_set(err, SR_AGAIN, "the archive secret has changed meanwhile");
     }
     int status = keys.unwrap(keys.arg, (struct sr_bytes){said->wrapped.data, said->wrapped.len},
@@ -198,21 +198,21 @@ static int unseal(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_S
     if (status != SR_OK) {
         return status;
     }
-    struct sr_sealer *sealer = sr_sealer_new(key);
+    struct sr_aead *aead = sr_aead_new(key);
     sr_secret_wipe(key, sizeof(key));
-    file->size -= SR_SEAL_TAG_BYTES;
-    status = sr_unseal(sealer, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,
+    file->size -= SR_AEAD_TAG_BYTES;
+    status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,
                        file->data, err);
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return status;
 }
 
 int sr_subject_keys_open(const char *name, const char *fingerprint,
-                         const struct sr_archive_keyring *ring, struct sr_buf *file,
+                         const struct sr_archive_keyring *keyring, struct sr_buf *file,
                          struct sr_err *err)
 {
     size_t size = file->size < 4 ? 0 : sr_get_u32(file->data + file->size - 4);
-    if (size > SR_SIGNED_BYTES_MAX || file->size < SR_SEAL_TAG_BYTES + size + 4) {
+    if (size > SR_SIGNED_BYTES_MAX || file->size < SR_AEAD_TAG_BYTES + size + 4) {
         return sr_err_set(err, SR_CORRUPT, "truncated: it has no signed end");
     }
     file->size -= size + 4;
@@ -232,8 +232,8 @@ int sr_subject_keys_open(const char *name, const char *fingerprint,
                 (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(said, signer, fingerprint))
             ? check_said(said, name, file, err)
             : sr_err_set(err, SR_CORRUPT, "foreign: another key has signed it, or a newer version");
-    if (status == SR_OK && ring != NULL) {
-        status = unseal(said, signer, ring, file, err);
+    if (status == SR_OK && keyring != NULL) {
+        status = decrypt(said, signer, keyring, file, err);
     }
     sr_arena_close(&arena);
     sr_free(payload);

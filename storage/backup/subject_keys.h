@@ -24,7 +24,7 @@ struct sr_subject_keys_name {
     uint64_t cluster_id;
     struct sr_subjects_point point;
     uint64_t index;   /* of the log, at that point */
-    uint64_t sealing; /* its upper half stands for the recovery keys, the rest for the cluster's */
+    uint64_t key_tag; /* its upper half stands for the recovery keys, the rest for the cluster's */
     char text[SR_TARGET_NAME_MAX];
 };
 
@@ -47,29 +47,29 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
 
 /* Encrypt and sign @file in place, as the object @name. Segments of the audit log (audit_segment.h)
  * share this format. SR_CRYPTO. */
-int sr_object_encrypt(const char *name, const struct sr_archive_keyring *ring,
+int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring,
                       const Strongroom__OffsiteRecord *catalog, struct sr_buf *file,
                       struct sr_err *err);
 /* In place of a fingerprint, for a caller that authenticates the content by a trusted hash. */
 extern const char SR_OBJECT_ANY_SIGNER[];
 
-/* Make the object @name of @record and @table, for the keys of @ring, in the empty @ret_file, which
+/* Make the object @name of @record and @table, for the keys of @keyring, in the empty @ret_file, which
  * the caller wipes. @catalog says who signed before. SR_REFUSED: as sr_subjects_pack. SR_CRYPTO.
  */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureRecord *record, struct sr_subjects *table,
-                         const struct sr_archive_keyring *ring,
+                         const struct sr_archive_keyring *keyring,
                          const Strongroom__OffsiteRecord *catalog, struct sr_buf *ret_file,
                          struct sr_err *err);
 /* Check that @file is the object @name, signed by the key with @fingerprint or by one that has
- * followed it. With @ring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive secret
- * of @ring has been replaced. */
+ * followed it. With @keyring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive secret
+ * of @keyring has been replaced. */
 int sr_subject_keys_open(const char *name, const char *fingerprint,
-                         const struct sr_archive_keyring *ring, struct sr_buf *file,
+                         const struct sr_archive_keyring *keyring, struct sr_buf *file,
                          struct sr_err *err);
 /* Download it into @ret, which the caller wipes, and do the same. */
 int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
-                        const struct sr_archive_keyring *ring, struct sr_buf *ret,
+                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
                         struct sr_err *err);
 
 /* ---- For a restore ---- */
@@ -85,14 +85,14 @@ struct sr_subject_source {
 
 /* Raise @needed, zeros at first, to the object that a manifest has @named, if that is newer. */
 void sr_subject_keys_need(struct sr_subject_keys_name *needed, const char *named);
-/* Get the newest object that is as new as @needed. @target, @fingerprint and @ring are those of the
+/* Get the newest object that is as new as @needed. @target, @fingerprint and @keyring are those of the
  * backups. Without a key it is only checked. SR_NOT_FOUND, or as sr_subject_keys_get. */
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
                           const struct sr_subject_keys_name *needed, const char *fingerprint,
-                          struct sr_archive_keyring ring, struct sr_buf *ret, struct sr_err *err);
+                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err);
 /* The same for all manifests that @plan has seen. @ret stays empty if it goes without keys. */
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
-                        struct sr_target *target, struct sr_archive_keyring ring,
+                        struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err);
 
 #endif

@@ -50,7 +50,7 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
 }
 
 int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
-                        const struct sr_archive_keyring *ring, struct sr_buf *ret,
+                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
                         struct sr_err *err)
 {
     sr_buf_wipe(ret);
@@ -59,7 +59,7 @@ int sr_subject_keys_get(struct sr_target *target, const char *name, const char *
         return status;
     }
     ret->capacity = ret->size;
-    status = sr_subject_keys_open(name, fingerprint, ring, ret, err);
+    status = sr_subject_keys_open(name, fingerprint, keyring, ret, err);
     if (status != SR_OK) {
         sr_buf_wipe(ret);
         (void)sr_err_prefix(err, "%s", name);
@@ -77,14 +77,14 @@ void sr_subject_keys_need(struct sr_subject_keys_name *needed, const char *named
 
 int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
                           const struct sr_subject_keys_name *needed, const char *fingerprint,
-                          struct sr_archive_keyring ring, struct sr_buf *ret, struct sr_err *err)
+                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_list list = {0};
     int status = SR_NOT_FOUND;
     target = source->target != NULL ? source->target : target;
     fingerprint = source->signed_by != NULL ? source->signed_by : fingerprint;
-    ring.recovery_private = source->key != NULL ? source->key : ring.recovery_private;
-    bool has_key = ring.secret != NULL || ring.recovery_private != NULL;
+    keyring.recovery_private = source->key != NULL ? source->key : keyring.recovery_private;
+    bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
     for (int listing = 0; status == SR_NOT_FOUND && listing < LISTINGS_MAX; listing++) {
         status = sr_subject_keys_list(target, needed->lineage, &list, err);
         if (status != SR_OK) {
@@ -101,7 +101,7 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
                 (source->signed_by == NULL && name->cluster_id != needed->cluster_id)) {
                 continue;
             }
-            int got = sr_subject_keys_get(target, name->text, fingerprint, has_key ? &ring : NULL,
+            int got = sr_subject_keys_get(target, name->text, fingerprint, has_key ? &keyring : NULL,
                                           ret, &why);
             /* A whole one for other recovery keys is not lost, and none of an earlier epoch
              * replaces it. */
@@ -116,7 +116,7 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
 }
 
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,
-                        struct sr_target *target, struct sr_archive_keyring ring,
+                        struct sr_target *target, struct sr_archive_keyring keyring,
                         struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_name needed = {0};
@@ -130,7 +130,7 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     if (needed.point.epoch == 0) {
         return SR_OK;
     }
-    int status = sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, ring, ret, err);
+    int status = sr_subject_keys_fetch(source, target, &needed, plan->fingerprint, keyring, ret, err);
     return source->drops_keyless && (status == SR_NOT_FOUND || status == SR_CORRUPT) ? SR_OK
                                                                                      : status;
 }

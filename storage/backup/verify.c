@@ -72,7 +72,7 @@ static void count(struct verifying *verifying, const struct sr_manifest *manifes
         verified->incrementals += said->kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
         verified->bytes += said->size;
         verified->versions += looked_into ? said->versions : 0;
-        verified->closed += looked_into || verifying->verify->key == NULL ? 0 : 1;
+        verified->undecryptable += looked_into || verifying->verify->key == NULL ? 0 : 1;
     }
     if (verifying->verify->each != NULL) {
         verifying->verify->each(verifying->verify->arg, manifest, fault);
@@ -88,7 +88,7 @@ static int check_archive(void *arg, struct sr_target *target, size_t index, stru
     const struct sr_manifest *manifest = verifying->list[index];
     const struct sr_recovery_private *key = verify->key;
     struct sr_err local = {0};
-    if (key != NULL && !sr_plan_opens(manifest, &key->public_half)) {
+    if (key != NULL && !sr_plan_can_decrypt(manifest, &key->public_half)) {
         key = NULL;
     }
     int status = sr_verify_archive(target, manifest, key, verify->stopping, &local);

@@ -40,7 +40,7 @@ struct sr_verified {
     uint64_t incrementals;   /* good incremental backups */
     uint64_t bytes;     /* of both */
     uint64_t versions;  /* in good archives that were decrypted */
-    uint64_t closed;    /* good archives that @key does not decrypt */
+    uint64_t undecryptable;    /* good archives that @key does not decrypt */
     uint64_t faults;    /* archives, manifests and chains with a fault */
 };
 

@@ -152,8 +152,8 @@ static int compare_bytes(struct stream *stream, struct sr_err *err)
 static int read_records(struct stream *stream, const struct sr_recovery_private *key,
                         struct sr_err *err)
 {
-    const struct sr_archive_keyring ring = {.recovery_private = key};
-    const struct sr_archive_keys keys = sr_archive_keys_of(&ring);
+    const struct sr_archive_keyring keyring = {.recovery_private = key};
+    const struct sr_archive_keys keys = sr_archive_keys_of(&keyring);
     const struct sr_archive_source source = {.get = get, .arg = stream};
     struct sr_archive_info info;
     int status = sr_archive_verify(&source, &keys, &info, err);

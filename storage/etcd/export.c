@@ -41,7 +41,7 @@ static int add_version(struct export *export, struct sr_snapshot_version *versio
     if (sr_hidden_find(export->erasure, version->key) != NULL) {
         return SR_OK;
     }
-    int status = etcd_pair_open(export->cipher, version, &export->plain, err);
+    int status = etcd_pair_decrypt(export->cipher, version, &export->plain, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }

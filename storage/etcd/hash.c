@@ -86,7 +86,7 @@ static int add_version(struct hashing *hashing, struct sr_snapshot_version *item
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
     }
-    int status = etcd_pair_open(sr_view_cipher(hashing->view), item, &hashing->plain, err);
+    int status = etcd_pair_decrypt(sr_view_cipher(hashing->view), item, &hashing->plain, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }

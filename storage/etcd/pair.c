@@ -34,14 +34,14 @@ size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_
     return version->tombstone ? ETCD_TOMBSTONE_BYTES : ETCD_REVISION_BYTES;
 }
 
-int etcd_pair_open(struct sr_subject_cipher *cipher, struct sr_snapshot_version *item,
+int etcd_pair_decrypt(struct sr_subject_cipher *cipher, struct sr_snapshot_version *item,
                    struct sr_buf *plain, struct sr_err *err)
 {
-    if (!item->version.sealed) {
+    if (!item->version.encrypted) {
         return SR_OK;
     }
     sr_buf_reserve(plain, item->value.size);
-    int status = sr_subject_open(cipher, item->key, item->value, plain->data, err);
+    int status = sr_subject_decrypt(cipher, item->key, item->value, plain->data, err);
     if (status == SR_OK) {
         item->value = (struct sr_bytes){plain->data, item->value.size - SR_SUBJECT_OVERHEAD_BYTES};
     }

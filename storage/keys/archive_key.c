@@ -32,8 +32,8 @@ enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
 
 #define HEAD_BYTES       (1 + SR_KEY_ID_BYTES)
 #define SALT_BYTES       32 /* or the ephemeral public key */
-#define SEALED_KEY_BYTES (SR_KEY_BYTES + SR_SEAL_TAG_BYTES)
-#define ENTRY_BYTES      (HEAD_BYTES + SALT_BYTES + SEALED_KEY_BYTES)
+#define WRAPPED_KEY_BYTES (SR_KEY_BYTES + SR_AEAD_TAG_BYTES)
+#define ENTRY_BYTES      (HEAD_BYTES + SALT_BYTES + WRAPPED_KEY_BYTES)
 
 /* ---- The archive secret ---- */
 
@@ -136,14 +136,14 @@ static int recovery_key(const uint8_t own_private[SR_KEY_BYTES], const uint8_t o
     return status;
 }
 
-static int seal_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
-                    const uint8_t dek[SR_KEY_BYTES], uint8_t out[SEALED_KEY_BYTES],
+static int encrypt_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
+                    const uint8_t dek[SR_KEY_BYTES], uint8_t out[WRAPPED_KEY_BYTES],
                     struct sr_err *err)
 {
-    struct sr_sealer *sealer = sr_sealer_new(key);
-    int status = sr_seal(sealer, SR_DOMAIN_ARCHIVE_KEY, sr_sealer_next(sealer), head.data,
+    struct sr_aead *aead = sr_aead_new(key);
+    int status = sr_aead_encrypt(aead, SR_DOMAIN_ARCHIVE_KEY, sr_aead_next_counter(aead), head.data,
                          head.size, dek, SR_KEY_BYTES, out, err);
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return status;
 }
 
@@ -157,7 +157,7 @@ static int wrap_cluster(const struct sr_backup_secret *secret, const uint8_t dek
     sr_random_bytes(salt, SALT_BYTES);
     int status = cluster_key(secret, salt, context, key, err);
     if (status == SR_OK) {
-        status = seal_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, salt + SALT_BYTES, err);
+        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, salt + SALT_BYTES, err);
     }
     sr_secret_wipe(key, sizeof(key));
     return status;
@@ -180,7 +180,7 @@ static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_
     sr_secret_wipe(own, sizeof(own));
     if (status == SR_OK) {
         status =
-            seal_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, ephemeral + SALT_BYTES, err);
+            encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, ephemeral + SALT_BYTES, err);
         sr_secret_wipe(key, sizeof(key));
     }
     return status;
@@ -236,13 +236,13 @@ static int entry_key(const struct sr_archive_keyring *ring, const uint8_t *entry
     return SR_OK;
 }
 
-static int open_entry(const uint8_t *entry, const uint8_t key[SR_KEY_BYTES],
+static int decrypt_entry(const uint8_t *entry, const uint8_t key[SR_KEY_BYTES],
                       uint8_t ret_dek[SR_KEY_BYTES], struct sr_err *err)
 {
-    struct sr_sealer *sealer = sr_sealer_new(key);
-    int status = sr_unseal(sealer, SR_DOMAIN_ARCHIVE_KEY, 0, entry, HEAD_BYTES,
+    struct sr_aead *aead = sr_aead_new(key);
+    int status = sr_aead_decrypt(aead, SR_DOMAIN_ARCHIVE_KEY, 0, entry, HEAD_BYTES,
                            entry + HEAD_BYTES + SALT_BYTES, SR_KEY_BYTES, ret_dek, err);
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return status == SR_CORRUPT
                ? sr_err_set(err, SR_CORRUPT,
                             "the wrapped key is damaged, or was wrapped for another archive")
@@ -262,21 +262,21 @@ static void list_entries(struct sr_bytes wrapped, char *text, size_t size)
     }
 }
 
-static int none_fits(const struct sr_archive_keyring *ring, struct sr_bytes wrapped,
+static int no_matching_key(const struct sr_archive_keyring *ring, struct sr_bytes wrapped,
                      struct sr_err *err)
 {
-    char sealed_for[256];
-    list_entries(wrapped, sealed_for, sizeof(sealed_for));
+    char wrapped_for[256];
+    list_entries(wrapped, wrapped_for, sizeof(wrapped_for));
     if (ring->recovery_private != NULL) {
         return sr_err_set(err, SR_KEY, "recovery key %016llx does not open it: it is sealed for %s",
                           (unsigned long long)sr_get_u64(ring->recovery_private->public_half.id),
-                          sealed_for);
+                          wrapped_for);
     }
     if (ring->secret != NULL) {
         return sr_err_set(err, SR_KEY, "archive key %016llx does not open it: it is sealed for %s",
-                          (unsigned long long)sr_get_u64(ring->secret->kek_id), sealed_for);
+                          (unsigned long long)sr_get_u64(ring->secret->kek_id), wrapped_for);
     }
-    return sr_err_set(err, SR_KEY, "no key is at hand: it is sealed for %s", sealed_for);
+    return sr_err_set(err, SR_KEY, "no key is at hand: it is sealed for %s", wrapped_for);
 }
 
 static int check_entries(struct sr_bytes wrapped, struct sr_err *err)
@@ -303,12 +303,12 @@ static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
         bool has = false;
         status = entry_key(ring, wrapped.data + at, context, key, &has, err);
         if (status == SR_OK && has) {
-            status = open_entry(wrapped.data + at, key, ret_dek, err);
+            status = decrypt_entry(wrapped.data + at, key, ret_dek, err);
             sr_secret_wipe(key, sizeof(key));
             return status;
         }
     }
-    return status == SR_OK ? none_fits(ring, wrapped, err) : status;
+    return status == SR_OK ? no_matching_key(ring, wrapped, err) : status;
 }
 
 /* The table of functions has one argument for reading and writing, and it is not const. */
@@ -321,7 +321,7 @@ struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *ring)
     return (struct sr_archive_keys){.wrap = wrap, .unwrap = unwrap, .arg = arg.out};
 }
 
-bool sr_archive_is_sealed_by(struct sr_bytes head, const uint8_t kek_id[SR_KEY_ID_BYTES])
+bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t kek_id[SR_KEY_ID_BYTES])
 {
     const uint8_t *entry = head.data + SR_ARCHIVE_HEADER_BYTES; /* the cluster's is the first */
     return head.size >= SR_ARCHIVE_HEAD_BYTES && entry[0] == FOR_CLUSTER &&

@@ -146,7 +146,7 @@ struct sr_archive_keyring {
 /* Whether an archive is sealed for the cluster whose archive KEK has the id @kek_id. @head is the
  * archive's first SR_ARCHIVE_HEAD_BYTES bytes. They are not authenticated here. Any thread. */
 #define SR_ARCHIVE_HEAD_BYTES (SR_ARCHIVE_HEADER_BYTES + 1 + SR_KEY_ID_BYTES)
-bool sr_archive_is_sealed_by(struct sr_bytes head, const uint8_t kek_id[SR_KEY_ID_BYTES]);
+bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t kek_id[SR_KEY_ID_BYTES]);
 
 /* The functions that sr_archive_write_* and sr_archive_reader_open take. @ring must outlive them.
  * wrap returns SR_INVALID when the ring has no key to wrap for. unwrap returns SR_KEY when no key

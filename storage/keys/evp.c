@@ -66,7 +66,7 @@ static bool update(struct sr_gcm *gcm, struct sr_bytes in, uint8_t *out)
                             EVP_CipherUpdate(gcm->context, out, &size, in.data, (int)in.size) == 1);
 }
 
-bool sr_gcm_seal(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
+bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
                  struct sr_bytes plain, uint8_t *out)
 {
     uint8_t *tag = out + plain.size;
@@ -77,11 +77,11 @@ bool sr_gcm_seal(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], st
            EVP_CIPHER_CTX_ctrl(gcm->context, EVP_CTRL_AEAD_GET_TAG, SR_GCM_TAG_BYTES, tag) == 1;
 }
 
-bool sr_gcm_open(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
-                 struct sr_bytes sealed, uint8_t *out)
+bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES], struct sr_bytes aad,
+                 struct sr_bytes ciphertext, uint8_t *out)
 {
-    sr_check(sealed.size >= SR_GCM_TAG_BYTES);
-    struct sr_bytes cipher = {sealed.data, sealed.size - SR_GCM_TAG_BYTES};
+    sr_check(ciphertext.size >= SR_GCM_TAG_BYTES);
+    struct sr_bytes cipher = {ciphertext.data, ciphertext.size - SR_GCM_TAG_BYTES};
     uint8_t tag[SR_GCM_TAG_BYTES];
     int size = 0;
     memcpy(tag, cipher.data + cipher.size, sizeof(tag));

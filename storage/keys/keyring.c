@@ -35,7 +35,7 @@
 #define HEADER_BYTES (MAGIC_BYTES + 4 * 4 + 2 * 8 + 8 + SR_SALT_BYTES)
 #define DEK_BYTES    (4 + 1 + 8 + SR_KEY_BYTES)
 #define LIST_BYTES   (4 + 4 + SR_DEKS_MAX * DEK_BYTES) /* at most; in secret memory */
-#define FILE_BYTES   (HEADER_BYTES + LIST_BYTES + SR_SEAL_TAG_BYTES)
+#define FILE_BYTES   (HEADER_BYTES + LIST_BYTES + SR_AEAD_TAG_BYTES)
 
 #define SINCE_AT     (MAGIC_BYTES + 3 * 4)
 
@@ -47,15 +47,15 @@ static int hkdf(const uint8_t key[SR_KEY_BYTES], const uint8_t *salt, size_t sal
 }
 
 /* The sealer of a keyring file, from the KEK and the file's salt. NULL when OpenSSL fails. */
-static struct sr_sealer *file_sealer(const uint8_t *kek, const uint8_t *salt)
+static struct sr_aead *file_aead(const uint8_t *kek, const uint8_t *salt)
 {
     uint8_t key[SR_KEY_BYTES];
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
     if (hkdf(kek, salt, SR_SALT_BYTES, "strongroom keyring", key)) {
-        sealer = sr_sealer_new(key);
+        aead = sr_aead_new(key);
     }
     sr_secret_wipe(key, sizeof(key));
-    return sealer;
+    return aead;
 }
 
 /* ---- The list, as bytes ---- */
@@ -118,17 +118,17 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struc
     sr_buf_append_u64(ret_file, size);
     sr_buf_append(ret_file, salt, sizeof(salt));
     sr_check(ret_file->size == HEADER_BYTES);
-    sr_buf_extend(ret_file, size + SR_SEAL_TAG_BYTES);
+    sr_buf_extend(ret_file, size + SR_AEAD_TAG_BYTES);
 
     int status = SR_CRYPTO;
-    struct sr_sealer *sealer = file_sealer(kek, salt);
-    if (sealer == NULL) {
+    struct sr_aead *aead = file_aead(kek, salt);
+    if (aead == NULL) {
         sr_err_set(err, SR_CRYPTO, "HKDF failed");
     } else {
-        status = sr_seal(sealer, SR_DOMAIN_KEYRING, sr_sealer_next(sealer), ret_file->data,
+        status = sr_aead_encrypt(aead, SR_DOMAIN_KEYRING, sr_aead_next_counter(aead), ret_file->data,
                          HEADER_BYTES, list, size, ret_file->data + HEADER_BYTES, err);
     }
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     sr_secret_free(list, LIST_BYTES);
     return status;
 }
@@ -230,7 +230,7 @@ static int check_header(const char *path, const uint8_t *file, size_t size, uint
                           path, (unsigned long long)member, (unsigned long long)cluster,
                           (unsigned long long)member_id, (unsigned long long)cluster_id);
     }
-    if (list > LIST_BYTES || size != HEADER_BYTES + list + SR_SEAL_TAG_BYTES) {
+    if (list > LIST_BYTES || size != HEADER_BYTES + list + SR_AEAD_TAG_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "keyring %s: %zu bytes do not fit its header", path,
                           size);
     }
@@ -244,7 +244,7 @@ int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t 
     uint8_t file[FILE_BYTES + 1];
     size_t size = 0;
     size_t list_size = 0;
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
     uint8_t *list = NULL;
     struct sr_keyring *keyring = NULL;
 
@@ -255,13 +255,13 @@ int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t 
     if (status != SR_OK) {
         return status;
     }
-    sealer = file_sealer(kek, file + HEADER_BYTES - SR_SALT_BYTES);
-    if (sealer == NULL) {
+    aead = file_aead(kek, file + HEADER_BYTES - SR_SALT_BYTES);
+    if (aead == NULL) {
         return sr_err_set(err, SR_CRYPTO, "keyring %s: HKDF failed", path);
     }
     list = sr_secret_alloc(LIST_BYTES);
     keyring = sr_secret_alloc(sizeof(*keyring));
-    status = sr_unseal(sealer, SR_DOMAIN_KEYRING, 0, file, HEADER_BYTES, file + HEADER_BYTES,
+    status = sr_aead_decrypt(aead, SR_DOMAIN_KEYRING, 0, file, HEADER_BYTES, file + HEADER_BYTES,
                        list_size, list, err);
     if (status != SR_OK) {
         status = sr_err_set(err, SR_KEY,
@@ -285,7 +285,7 @@ int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t 
 out:
     sr_keyring_close(keyring);
     sr_secret_free(list, LIST_BYTES);
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return status;
 }
 

@@ -22,39 +22,39 @@
 _Static_assert(SR_SHORT_NAME_BYTES_MAX == SR_LINK_BYTES / SR_NAME_BLOCK_BYTES * DATA_BYTES,
                "the first part holds a short name");
 
-static void encrypt_blocks(const struct sr_keycodec *codec, uint8_t *data, size_t size)
+static void encrypt_blocks(const struct sr_name_cipher *cipher, uint8_t *data, size_t size)
 {
-    if (codec->native) {
-        sr_keycodec_native_encrypt(codec, data, size / SR_NAME_BLOCK_BYTES);
+    if (cipher->native) {
+        sr_name_cipher_native_encrypt(cipher, data, size / SR_NAME_BLOCK_BYTES);
     } else {
-        sr_keycodec_evp_encrypt(codec, data, size / SR_NAME_BLOCK_BYTES);
+        sr_name_cipher_evp_encrypt(cipher, data, size / SR_NAME_BLOCK_BYTES);
     }
 }
 
-struct sr_keycodec *sr_keycodec_from(const uint8_t key[SR_KEY_BYTES],
+struct sr_name_cipher *sr_name_cipher_from_key(const uint8_t key[SR_KEY_BYTES],
                                      const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native)
 {
-    struct sr_keycodec *codec = sr_secret_alloc(sizeof(*codec));
-    codec->native = native;
-    memcpy(codec->iv, iv, SR_NAME_BLOCK_BYTES);
+    struct sr_name_cipher *cipher = sr_secret_alloc(sizeof(*cipher));
+    cipher->native = native;
+    memcpy(cipher->iv, iv, SR_NAME_BLOCK_BYTES);
     if (native) {
-        sr_keycodec_native_init(codec, key);
+        sr_name_cipher_native_init(cipher, key);
     } else {
-        codec->evp = sr_keycodec_evp_new(key);
+        cipher->evp = sr_name_cipher_evp_new(key);
     }
-    memset(codec->grouped, GROUP_FILL, sizeof(codec->grouped));
-    encrypt_blocks(codec, codec->grouped, sizeof(codec->grouped));
-    return codec;
+    memset(cipher->grouped, GROUP_FILL, sizeof(cipher->grouped));
+    encrypt_blocks(cipher, cipher->grouped, sizeof(cipher->grouped));
+    return cipher;
 }
 
 static atomic_bool is_openssl_only;
 
-void sr_keycodec_use_only_openssl(void)
+void sr_name_cipher_use_only_openssl(void)
 {
     atomic_store(&is_openssl_only, true);
 }
 
-int sr_keycodec_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_keycodec **ret,
+int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_name_cipher **ret,
                     struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
@@ -67,21 +67,21 @@ int sr_keycodec_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr
                                    iv, err);
     }
     if (status == SR_OK) {
-        *ret = sr_keycodec_from(key, iv,
-                                !atomic_load(&is_openssl_only) && sr_keycodec_native_possible());
+        *ret = sr_name_cipher_from_key(key, iv,
+                                !atomic_load(&is_openssl_only) && sr_name_cipher_native_supported());
     }
     sr_secret_wipe(key, sizeof(key));
     sr_secret_wipe(iv, sizeof(iv));
     return status;
 }
 
-void sr_keycodec_free(struct sr_keycodec *codec)
+void sr_name_cipher_free(struct sr_name_cipher *cipher)
 {
-    if (codec == NULL) {
+    if (cipher == NULL) {
         return;
     }
-    sr_keycodec_evp_free(codec->evp);
-    sr_secret_free(codec, sizeof(*codec));
+    sr_name_cipher_evp_free(cipher->evp);
+    sr_secret_free(cipher, sizeof(*cipher));
 }
 
 static size_t block_count(size_t size)
@@ -104,19 +104,19 @@ static void begin_group(const uint8_t link[SR_LINK_BYTES], uint8_t ret[SR_GROUP_
     memcpy(ret + SR_NAME_BLOCK_BYTES, digest, SR_NAME_BLOCK_BYTES);
 }
 
-void sr_key_group(const struct sr_keycodec *codec, const uint8_t link[SR_LINK_BYTES],
+void sr_name_group(const struct sr_name_cipher *cipher, const uint8_t link[SR_LINK_BYTES],
                   uint8_t ret_group[SR_GROUP_BYTES])
 {
     begin_group(link, ret_group);
-    encrypt_blocks(codec, ret_group, SR_GROUP_BYTES);
+    encrypt_blocks(cipher, ret_group, SR_GROUP_BYTES);
 }
 
-bool sr_key_is_grouped(const struct sr_keycodec *codec, const uint8_t *part)
+bool sr_name_is_grouped(const struct sr_name_cipher *cipher, const uint8_t *part)
 {
-    return memcmp(part, codec->grouped, sizeof(codec->grouped)) == 0;
+    return memcmp(part, cipher->grouped, sizeof(cipher->grouped)) == 0;
 }
 
-size_t sr_key_encode_links(const struct sr_keycodec *codec, struct sr_bytes name,
+size_t sr_name_encrypt_links(const struct sr_name_cipher *cipher, struct sr_bytes name,
                            struct sr_buf *links,
                            uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
 {
@@ -129,7 +129,7 @@ size_t sr_key_encode_links(const struct sr_keycodec *codec, struct sr_bytes name
         part[at + DATA_BYTES] = MARKER_MORE;
         at += SR_NAME_BLOCK_BYTES;
         if (at == SR_LINK_BYTES) {
-            encrypt_blocks(codec, part, at);
+            encrypt_blocks(cipher, part, at);
             if (links != NULL) {
                 sr_buf_append(links, part, at);
             }
@@ -142,14 +142,14 @@ size_t sr_key_encode_links(const struct sr_keycodec *codec, struct sr_bytes name
         memcpy(part + at, name.data, name.size);
     }
     part[at + DATA_BYTES] = (uint8_t)name.size;
-    encrypt_blocks(codec, part, at + SR_NAME_BLOCK_BYTES);
+    encrypt_blocks(cipher, part, at + SR_NAME_BLOCK_BYTES);
     return at + SR_NAME_BLOCK_BYTES;
 }
 
-size_t sr_key_encode(const struct sr_keycodec *codec, const uint8_t *name, size_t size,
+size_t sr_name_encrypt(const struct sr_name_cipher *cipher, const uint8_t *name, size_t size,
                      uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX])
 {
-    return sr_key_encode_links(codec, (struct sr_bytes){name, size}, NULL, ret_encrypted_name);
+    return sr_name_encrypt_links(cipher, (struct sr_bytes){name, size}, NULL, ret_encrypted_name);
 }
 
 /* Append the bytes in the blocks of @plain, from offset @at on, to @name. Only what encoding
@@ -175,17 +175,17 @@ static bool join_blocks(struct sr_bytes plain, size_t at, bool is_link, struct s
 }
 
 /* Append the plaintext of @part to @name. @before is the link before it, or NULL. */
-static bool decode_part(const struct sr_keycodec *codec, const uint8_t *before,
+static bool decrypt_part(const struct sr_name_cipher *cipher, const uint8_t *before,
                         struct sr_bytes part, bool is_link, struct sr_buf *name)
 {
     uint8_t plain[SR_ENCRYPTED_NAME_BYTES_MAX];
     uint8_t group[SR_GROUP_BYTES];
 
     memcpy(plain, part.data, part.size);
-    if (codec->native) {
-        sr_keycodec_native_decrypt(codec, plain, part.size / SR_NAME_BLOCK_BYTES);
+    if (cipher->native) {
+        sr_name_cipher_native_decrypt(cipher, plain, part.size / SR_NAME_BLOCK_BYTES);
     } else {
-        sr_keycodec_evp_decrypt(codec, plain, part.size / SR_NAME_BLOCK_BYTES);
+        sr_name_cipher_evp_decrypt(cipher, plain, part.size / SR_NAME_BLOCK_BYTES);
     }
     if (before != NULL) {
         begin_group(before, group);
@@ -197,7 +197,7 @@ static bool decode_part(const struct sr_keycodec *codec, const uint8_t *before,
                        is_link, name);
 }
 
-int sr_key_decode(const struct sr_keycodec *codec, struct sr_bytes links,
+int sr_name_decrypt(const struct sr_name_cipher *cipher, struct sr_bytes links,
                   struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err)
 {
     const uint8_t *before = NULL;
@@ -214,11 +214,11 @@ int sr_key_decode(const struct sr_keycodec *codec, struct sr_bytes links,
     }
     sr_buf_clear(name);
     for (size_t at = 0; is_valid && at < links.size; at += SR_LINK_BYTES) {
-        is_valid = decode_part(codec, before, (struct sr_bytes){links.data + at, SR_LINK_BYTES},
+        is_valid = decrypt_part(cipher, before, (struct sr_bytes){links.data + at, SR_LINK_BYTES},
                                true, name);
         before = links.data + at;
     }
-    if (!is_valid || !decode_part(codec, before, encrypted_name, false, name) ||
+    if (!is_valid || !decrypt_part(cipher, before, encrypted_name, false, name) ||
         name->size > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "encrypted name does not decrypt to one");
     }
@@ -233,14 +233,14 @@ static int compare_u64(uint64_t a, uint64_t b)
 }
 
 /* Compare the first blocks that differ between two names. @before is the block before them. */
-static int compare_blocks(const struct sr_keycodec *codec, const uint8_t *a, const uint8_t *b,
+static int compare_blocks(const struct sr_name_cipher *cipher, const uint8_t *a, const uint8_t *b,
                           const uint8_t *before)
 {
     uint8_t plain[2 * SR_NAME_BLOCK_BYTES];
-    if (codec->native) {
-        sr_keycodec_native_pair(codec, a, b, plain);
+    if (cipher->native) {
+        sr_name_cipher_native_pair(cipher, a, b, plain);
     } else {
-        sr_keycodec_evp_pair(codec, a, b, plain);
+        sr_name_cipher_evp_pair(cipher, a, b, plain);
     }
     uint64_t chain = sr_get_u64(before);
     int order =
@@ -267,7 +267,7 @@ static bool blocks_equal(const uint8_t *a, const uint8_t *b)
     return ((x[0] ^ y[0]) | (x[1] ^ y[1])) == 0;
 }
 
-int sr_key_compare(const struct sr_keycodec *codec, const uint8_t *a, size_t a_size,
+int sr_name_compare(const struct sr_name_cipher *cipher, const uint8_t *a, size_t a_size,
                    const uint8_t *b, size_t b_size)
 {
     if (!is_index_key(a_size) || !is_index_key(b_size)) {
@@ -280,8 +280,8 @@ int sr_key_compare(const struct sr_keycodec *codec, const uint8_t *a, size_t a_s
     size_t common = (a_size < b_size ? a_size : b_size) - SUFFIX_BYTES;
     for (size_t at = 0; at < common; at += SR_NAME_BLOCK_BYTES) {
         if (!blocks_equal(a + at, b + at)) {
-            return compare_blocks(codec, a + at, b + at,
-                                  at == 0 ? codec->iv : a + at - SR_NAME_BLOCK_BYTES);
+            return compare_blocks(cipher, a + at, b + at,
+                                  at == 0 ? cipher->iv : a + at - SR_NAME_BLOCK_BYTES);
         }
     }
     if (a_size != b_size) {

@@ -43,45 +43,45 @@
 /* The longest name without links. */
 #define SR_SHORT_NAME_BYTES_MAX 465
 
-struct sr_keycodec;
+struct sr_name_cipher;
 
 /* By default the codec runs AES with the processor's instructions through our own code
  * (name_cipher_native.c), because an index search decrypts single blocks many times. After this
  * call, codecs that the process creates use OpenSSL. The ciphertext is the same. Any thread. */
-void sr_keycodec_use_only_openssl(void);
+void sr_name_cipher_use_only_openssl(void);
 
 /* Derive the key and IV from DEK @dek_id of @keyring. The codec never changes, so any thread may
  * use it. */
-int sr_keycodec_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_keycodec **ret,
+int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_name_cipher **ret,
                     struct sr_err *err);
-void sr_keycodec_free(struct sr_keycodec *codec); /* wipes; NULL is fine */
+void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine */
 
 /* The size that a name of @size bytes, without links, has when encrypted: 16 for every 15 bytes or
  * part of them, and at least 16. */
 size_t sr_encrypted_name_size(size_t size);
 /* @size is at most SR_KEY_BYTES_MAX. Returns the number of bytes written to @ret_encrypted_name. */
-size_t sr_key_encode(const struct sr_keycodec *codec, const uint8_t *name, size_t size,
+size_t sr_name_encrypt(const struct sr_name_cipher *cipher, const uint8_t *name, size_t size,
                      uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
 /* The same, and append the name's links, if it has any, to @links. */
-size_t sr_key_encode_links(const struct sr_keycodec *codec, struct sr_bytes name,
+size_t sr_name_encrypt_links(const struct sr_name_cipher *cipher, struct sr_bytes name,
                            struct sr_buf *links,
                            uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
 /* Set @name to the plaintext; the caller wipes it. SR_CORRUPT when the bytes are no encrypted name,
  * or @links are not exactly its links. So an authentic encrypted name authenticates its links. */
-int sr_key_decode(const struct sr_keycodec *codec, struct sr_bytes links,
+int sr_name_decrypt(const struct sr_name_cipher *cipher, struct sr_bytes links,
                   struct sr_bytes encrypted_name, struct sr_buf *name, struct sr_err *err);
 
 /* Get the bytes with which all parts in the group of @link begin. */
-void sr_key_group(const struct sr_keycodec *codec, const uint8_t link[SR_LINK_BYTES],
+void sr_name_group(const struct sr_name_cipher *cipher, const uint8_t link[SR_LINK_BYTES],
                   uint8_t ret_group[SR_GROUP_BYTES]);
 /* Whether @part, of at least one block, belongs to any group. */
-bool sr_key_is_grouped(const struct sr_keycodec *codec, const uint8_t *part);
+bool sr_name_is_grouped(const struct sr_name_cipher *cipher, const uint8_t *part);
 
 /* Compare two index keys `encrypted name || suffix8`: by name, then by the 8-byte suffix, which is
  * in the clear. Any bytes have a place in this order: a key whose size is not 8 modulo 16 comes
  * after all others. LMDB gives its comparators no context, so storage/mvcc/lmdb.c wraps this
  * function and sets the codec for each thread. */
-int sr_key_compare(const struct sr_keycodec *codec, const uint8_t *a, size_t a_size,
+int sr_name_compare(const struct sr_name_cipher *cipher, const uint8_t *a, size_t a_size,
                    const uint8_t *b, size_t b_size);
 
 #endif

@@ -19,16 +19,16 @@ struct contexts {
     EVP_CIPHER_CTX *single;  /* decrypts blocks without chaining */
 };
 
-struct sr_keycodec_evp {
+struct sr_name_cipher_evp {
     pthread_mutex_t mutex; /* protects idle */
     struct contexts *idle;
     uint8_t *key; /* secret memory */
 };
 
-static EVP_CIPHER_CTX *new_context(const char *cipher, const uint8_t *key, int encrypt)
+static EVP_CIPHER_CTX *new_context(const char *algorithm, const uint8_t *key, int encrypt)
 {
     static const uint8_t zeros[SR_NAME_BLOCK_BYTES];
-    EVP_CIPHER *fetched = EVP_CIPHER_fetch(NULL, cipher, NULL);
+    EVP_CIPHER *fetched = EVP_CIPHER_fetch(NULL, algorithm, NULL);
     EVP_CIPHER_CTX *ctx = EVP_CIPHER_CTX_new();
     sr_check(fetched != NULL && ctx != NULL);
     sr_check(EVP_CipherInit_ex2(ctx, fetched, key, zeros, encrypt, NULL) == 1);
@@ -37,7 +37,7 @@ static EVP_CIPHER_CTX *new_context(const char *cipher, const uint8_t *key, int e
     return ctx;
 }
 
-static struct contexts *take_contexts(struct sr_keycodec_evp *evp)
+static struct contexts *acquire_contexts(struct sr_name_cipher_evp *evp)
 {
     sr_check(pthread_mutex_lock(&evp->mutex) == 0);
     struct contexts *taken = evp->idle;
@@ -54,7 +54,7 @@ static struct contexts *take_contexts(struct sr_keycodec_evp *evp)
     return taken;
 }
 
-static void give_back(struct sr_keycodec_evp *evp, struct contexts *contexts)
+static void release_contexts(struct sr_name_cipher_evp *evp, struct contexts *contexts)
 {
     sr_check(pthread_mutex_lock(&evp->mutex) == 0);
     contexts->next = evp->idle;
@@ -62,16 +62,16 @@ static void give_back(struct sr_keycodec_evp *evp, struct contexts *contexts)
     pthread_mutex_unlock(&evp->mutex);
 }
 
-struct sr_keycodec_evp *sr_keycodec_evp_new(const uint8_t key[SR_KEY_BYTES])
+struct sr_name_cipher_evp *sr_name_cipher_evp_new(const uint8_t key[SR_KEY_BYTES])
 {
-    struct sr_keycodec_evp *evp = sr_zalloc(sizeof(*evp));
+    struct sr_name_cipher_evp *evp = sr_zalloc(sizeof(*evp));
     sr_check(pthread_mutex_init(&evp->mutex, NULL) == 0);
     evp->key = sr_secret_alloc(SR_KEY_BYTES);
     __builtin_memcpy(evp->key, key, SR_KEY_BYTES);
     return evp;
 }
 
-void sr_keycodec_evp_free(struct sr_keycodec_evp *evp)
+void sr_name_cipher_evp_free(struct sr_name_cipher_evp *evp)
 {
     if (evp == NULL) {
         return;
@@ -98,28 +98,28 @@ static void run_cbc(EVP_CIPHER_CTX *ctx, const uint8_t *iv, uint8_t *data, size_
     sr_check((size_t)written == size);
 }
 
-void sr_keycodec_evp_encrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks)
+void sr_name_cipher_evp_encrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks)
 {
-    struct contexts *contexts = take_contexts(codec->evp);
-    run_cbc(contexts->encrypt, codec->iv, data, blocks * SR_NAME_BLOCK_BYTES);
-    give_back(codec->evp, contexts);
+    struct contexts *contexts = acquire_contexts(cipher->evp);
+    run_cbc(contexts->encrypt, cipher->iv, data, blocks * SR_NAME_BLOCK_BYTES);
+    release_contexts(cipher->evp, contexts);
 }
 
-void sr_keycodec_evp_decrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks)
+void sr_name_cipher_evp_decrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks)
 {
-    struct contexts *contexts = take_contexts(codec->evp);
-    run_cbc(contexts->decrypt, codec->iv, data, blocks * SR_NAME_BLOCK_BYTES);
-    give_back(codec->evp, contexts);
+    struct contexts *contexts = acquire_contexts(cipher->evp);
+    run_cbc(contexts->decrypt, cipher->iv, data, blocks * SR_NAME_BLOCK_BYTES);
+    release_contexts(cipher->evp, contexts);
 }
 
-void sr_keycodec_evp_pair(const struct sr_keycodec *codec, const uint8_t *a, const uint8_t *b,
+void sr_name_cipher_evp_pair(const struct sr_name_cipher *cipher, const uint8_t *a, const uint8_t *b,
                           uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
-    struct contexts *contexts = take_contexts(codec->evp);
+    struct contexts *contexts = acquire_contexts(cipher->evp);
     int written = 0;
     __builtin_memcpy(out, a, SR_NAME_BLOCK_BYTES);
     __builtin_memcpy(out + SR_NAME_BLOCK_BYTES, b, SR_NAME_BLOCK_BYTES);
     sr_check(EVP_CipherUpdate(contexts->single, out, &written, out, 2 * SR_NAME_BLOCK_BYTES) == 1);
     sr_check(written == 2 * SR_NAME_BLOCK_BYTES);
-    give_back(codec->evp, contexts);
+    release_contexts(cipher->evp, contexts);
 }

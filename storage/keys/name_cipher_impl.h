@@ -14,36 +14,36 @@
 
 #define SR_AES_ROUND_KEYS 15
 
-struct sr_keycodec_evp;
+struct sr_name_cipher_evp;
 
 /* The whole struct is in secret memory. That is page-aligned, so the round keys are aligned too. */
-struct sr_keycodec {
+struct sr_name_cipher {
     uint8_t encrypt_keys[SR_AES_ROUND_KEYS][SR_NAME_BLOCK_BYTES];
     uint8_t decrypt_keys[SR_AES_ROUND_KEYS][SR_NAME_BLOCK_BYTES];
     uint8_t iv[SR_NAME_BLOCK_BYTES];
     uint8_t grouped[SR_NAME_BLOCK_BYTES]; /* the first block of every group, encrypted */
     bool native;
-    struct sr_keycodec_evp *evp; /* when not native */
+    struct sr_name_cipher_evp *evp; /* when not native */
 };
 
-/* As sr_keycodec_new, but from the key itself. @native must be false if the processor lacks AES. */
-struct sr_keycodec *sr_keycodec_from(const uint8_t key[SR_KEY_BYTES],
+/* As sr_name_cipher_new, but from the key itself. @native must be false if the processor lacks AES. */
+struct sr_name_cipher *sr_name_cipher_from_key(const uint8_t key[SR_KEY_BYTES],
                                      const uint8_t iv[SR_NAME_BLOCK_BYTES], bool native);
-bool sr_keycodec_native_possible(void);
+bool sr_name_cipher_native_supported(void);
 
 /* CBC over @blocks blocks in place. */
-void sr_keycodec_native_init(struct sr_keycodec *codec, const uint8_t key[SR_KEY_BYTES]);
-void sr_keycodec_native_encrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks);
-void sr_keycodec_native_decrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks);
+void sr_name_cipher_native_init(struct sr_name_cipher *cipher, const uint8_t key[SR_KEY_BYTES]);
+void sr_name_cipher_native_encrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
+void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
 /* One block each, without chaining. */
-void sr_keycodec_native_pair(const struct sr_keycodec *codec, const uint8_t *a, const uint8_t *b,
+void sr_name_cipher_native_pair(const struct sr_name_cipher *cipher, const uint8_t *a, const uint8_t *b,
                              uint8_t out[2 * SR_NAME_BLOCK_BYTES]);
 
-struct sr_keycodec_evp *sr_keycodec_evp_new(const uint8_t key[SR_KEY_BYTES]);
-void sr_keycodec_evp_free(struct sr_keycodec_evp *evp);
-void sr_keycodec_evp_encrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks);
-void sr_keycodec_evp_decrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks);
-void sr_keycodec_evp_pair(const struct sr_keycodec *codec, const uint8_t *a, const uint8_t *b,
+struct sr_name_cipher_evp *sr_name_cipher_evp_new(const uint8_t key[SR_KEY_BYTES]);
+void sr_name_cipher_evp_free(struct sr_name_cipher_evp *evp);
+void sr_name_cipher_evp_encrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
+void sr_name_cipher_evp_decrypt(const struct sr_name_cipher *cipher, uint8_t *data, size_t blocks);
+void sr_name_cipher_evp_pair(const struct sr_name_cipher *cipher, const uint8_t *a, const uint8_t *b,
                           uint8_t out[2 * SR_NAME_BLOCK_BYTES]);
 
 #endif

@@ -14,7 +14,7 @@
 #define NATIVE __attribute__((target("aes,sse2")))
 #define LAST   (SR_AES_ROUND_KEYS - 1)
 
-bool sr_keycodec_native_possible(void)
+bool sr_name_cipher_native_supported(void)
 {
     return __builtin_cpu_supports("aes") != 0;
 }
@@ -46,10 +46,10 @@ NATIVE static inline __m128i expand(__m128i key, __m128i mixed)
     keys[n] =                                                                                      \
         expand(keys[(n)-2], _mm_shuffle_epi32(_mm_aeskeygenassist_si128(keys[(n)-1], 0), 0xaa))
 
-NATIVE void sr_keycodec_native_init(struct sr_keycodec *codec, const uint8_t key[SR_KEY_BYTES])
+NATIVE void sr_name_cipher_native_init(struct sr_name_cipher *cipher, const uint8_t key[SR_KEY_BYTES])
 {
-    __m128i *keys = (__m128i *)(void *)codec->encrypt_keys;
-    __m128i *inverse = (__m128i *)(void *)codec->decrypt_keys;
+    __m128i *keys = (__m128i *)(void *)cipher->encrypt_keys;
+    __m128i *inverse = (__m128i *)(void *)cipher->decrypt_keys;
 
     keys[0] = load(key);
     keys[1] = load(key + SR_NAME_BLOCK_BYTES);
@@ -73,11 +73,11 @@ NATIVE void sr_keycodec_native_init(struct sr_keycodec *codec, const uint8_t key
     inverse[LAST] = keys[0];
 }
 
-NATIVE void sr_keycodec_native_encrypt(const struct sr_keycodec *codec, uint8_t *data,
+NATIVE void sr_name_cipher_native_encrypt(const struct sr_name_cipher *cipher, uint8_t *data,
                                        size_t blocks)
 {
-    const __m128i *keys = (const __m128i *)(const void *)codec->encrypt_keys;
-    __m128i chain = load(codec->iv);
+    const __m128i *keys = (const __m128i *)(const void *)cipher->encrypt_keys;
+    __m128i chain = load(cipher->iv);
 
     for (size_t i = 0; i < blocks; i++, data += SR_NAME_BLOCK_BYTES) {
         chain = _mm_xor_si128(_mm_xor_si128(chain, load(data)), keys[0]);
@@ -89,29 +89,29 @@ NATIVE void sr_keycodec_native_encrypt(const struct sr_keycodec *codec, uint8_t 
     }
 }
 
-NATIVE void sr_keycodec_native_decrypt(const struct sr_keycodec *codec, uint8_t *data,
+NATIVE void sr_name_cipher_native_decrypt(const struct sr_name_cipher *cipher, uint8_t *data,
                                        size_t blocks)
 {
-    const __m128i *keys = (const __m128i *)(const void *)codec->decrypt_keys;
-    __m128i chain = load(codec->iv);
+    const __m128i *keys = (const __m128i *)(const void *)cipher->decrypt_keys;
+    __m128i chain = load(cipher->iv);
 
     for (size_t i = 0; i < blocks; i++, data += SR_NAME_BLOCK_BYTES) {
-        __m128i sealed = load(data);
-        __m128i block = _mm_xor_si128(sealed, keys[0]);
+        __m128i ciphertext = load(data);
+        __m128i block = _mm_xor_si128(ciphertext, keys[0]);
         for (int round = 1; round < LAST; round++) {
             block = _mm_aesdec_si128(block, keys[round]);
         }
         block = _mm_aesdeclast_si128(block, keys[LAST]);
         store(data, _mm_xor_si128(block, chain));
-        chain = sealed;
+        chain = ciphertext;
     }
 }
 
 /* Both blocks advance together: one computes while the other waits for its result. */
-NATIVE void sr_keycodec_native_pair(const struct sr_keycodec *codec, const uint8_t *a,
+NATIVE void sr_name_cipher_native_pair(const struct sr_name_cipher *cipher, const uint8_t *a,
                                     const uint8_t *b, uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
-    const __m128i *keys = (const __m128i *)(const void *)codec->decrypt_keys;
+    const __m128i *keys = (const __m128i *)(const void *)cipher->decrypt_keys;
     __m128i x = _mm_xor_si128(load(a), keys[0]);
     __m128i y = _mm_xor_si128(load(b), keys[0]);
 
@@ -126,27 +126,27 @@ NATIVE void sr_keycodec_native_pair(const struct sr_keycodec *codec, const uint8
 
 #else
 
-bool sr_keycodec_native_possible(void)
+bool sr_name_cipher_native_supported(void)
 {
     return false;
 }
 
-void sr_keycodec_native_init(struct sr_keycodec *codec, const uint8_t key[SR_KEY_BYTES])
+void sr_name_cipher_native_init(struct sr_name_cipher *codec, const uint8_t key[SR_KEY_BYTES])
 {
     sr_check(codec == NULL && key == NULL);
 }
 
-void sr_keycodec_native_encrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks)
+void sr_name_cipher_native_encrypt(const struct sr_name_cipher *codec, uint8_t *data, size_t blocks)
 {
     sr_check(codec == NULL && data == NULL && blocks == 0);
 }
 
-void sr_keycodec_native_decrypt(const struct sr_keycodec *codec, uint8_t *data, size_t blocks)
+void sr_name_cipher_native_decrypt(const struct sr_name_cipher *codec, uint8_t *data, size_t blocks)
 {
     sr_check(codec == NULL && data == NULL && blocks == 0);
 }
 
-void sr_keycodec_native_pair(const struct sr_keycodec *codec, const uint8_t *a, const uint8_t *b,
+void sr_name_cipher_native_pair(const struct sr_name_cipher *codec, const uint8_t *a, const uint8_t *b,
                              uint8_t out[2 * SR_NAME_BLOCK_BYTES])
 {
     sr_check(codec == NULL && a == NULL && b == NULL && out == NULL);

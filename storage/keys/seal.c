@@ -15,46 +15,46 @@
 #include "base/secret.h"
 #include "storage/keys/evp.h"
 
-_Static_assert(SR_KEY_BYTES == SR_GCM_KEY_BYTES && SR_SEAL_TAG_BYTES == SR_GCM_TAG_BYTES, "sizes");
+_Static_assert(SR_KEY_BYTES == SR_GCM_KEY_BYTES && SR_AEAD_TAG_BYTES == SR_GCM_TAG_BYTES, "sizes");
 
-struct sr_sealer {
+struct sr_aead {
     struct sr_gcm *gcm;
     uint32_t random; /* the upper half of the counter values */
     uint64_t counter;
 };
 
-struct sr_sealer *sr_sealer_new(const uint8_t key[SR_KEY_BYTES])
+struct sr_aead *sr_aead_new(const uint8_t key[SR_KEY_BYTES])
 {
-    struct sr_sealer *sealer = sr_zalloc(sizeof(*sealer));
-    sealer->gcm = sr_gcm_new();
-    sr_gcm_set_key(sealer->gcm, key);
-    return sealer;
+    struct sr_aead *aead = sr_zalloc(sizeof(*aead));
+    aead->gcm = sr_gcm_new();
+    sr_gcm_set_key(aead->gcm, key);
+    return aead;
 }
 
-void sr_sealer_free(struct sr_sealer *sealer)
+void sr_aead_free(struct sr_aead *aead)
 {
-    if (sealer == NULL) {
+    if (aead == NULL) {
         return;
     }
-    sr_gcm_free(sealer->gcm);
-    sr_secret_wipe(sealer, sizeof(*sealer));
-    sr_free(sealer);
+    sr_gcm_free(aead->gcm);
+    sr_secret_wipe(aead, sizeof(*aead));
+    sr_free(aead);
 }
 
-uint64_t sr_sealer_next(struct sr_sealer *sealer)
+uint64_t sr_aead_next_counter(struct sr_aead *aead)
 {
-    sr_check(sealer->counter < SR_SEAL_COUNTER_MAX);
-    return (uint64_t)sealer->random << 32 | sealer->counter++;
+    sr_check(aead->counter < SR_AEAD_COUNTER_MAX);
+    return (uint64_t)aead->random << 32 | aead->counter++;
 }
 
-void sr_sealer_randomize(struct sr_sealer *sealer)
+void sr_aead_randomize(struct sr_aead *aead)
 {
-    sr_random_bytes(&sealer->random, sizeof(sealer->random));
+    sr_random_bytes(&aead->random, sizeof(aead->random));
 }
 
-int sr_sealer_spent(const struct sr_sealer *sealer)
+int sr_aead_needs_rekey(const struct sr_aead *aead)
 {
-    return sealer->counter >= SR_SEAL_COUNTER_MAX / 2;
+    return aead->counter >= SR_AEAD_COUNTER_MAX / 2;
 }
 
 static void make_nonce(uint8_t nonce[SR_GCM_NONCE_BYTES], uint32_t domain, uint64_t counter)
@@ -64,27 +64,27 @@ static void make_nonce(uint8_t nonce[SR_GCM_NONCE_BYTES], uint32_t domain, uint6
 }
 
 /* What a sealed message is made of is what it is: NOLINTNEXTLINE(readability-function-size) */
-int sr_seal(struct sr_sealer *sealer, uint32_t domain, uint64_t counter, const void *aad,
+int sr_aead_encrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
             size_t aad_size, const void *plain, size_t size, uint8_t *out, struct sr_err *err)
 {
     uint8_t nonce[SR_GCM_NONCE_BYTES];
 
     make_nonce(nonce, domain, counter);
-    return sr_gcm_seal(sealer->gcm, nonce, (struct sr_bytes){aad, aad_size},
+    return sr_gcm_encrypt(aead->gcm, nonce, (struct sr_bytes){aad, aad_size},
                        (struct sr_bytes){plain, size}, out)
                ? SR_OK
                : sr_err_set(err, SR_CRYPTO, "AES-256-GCM refused to seal %zu bytes", size);
 }
 
 /* NOLINTNEXTLINE(readability-function-size) */
-int sr_unseal(struct sr_sealer *sealer, uint32_t domain, uint64_t counter, const void *aad,
-              size_t aad_size, const uint8_t *sealed, size_t size, uint8_t *out, struct sr_err *err)
+int sr_aead_decrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
+              size_t aad_size, const uint8_t *ciphertext, size_t size, uint8_t *out, struct sr_err *err)
 {
     uint8_t nonce[SR_GCM_NONCE_BYTES];
 
     make_nonce(nonce, domain, counter);
-    return sr_gcm_open(sealer->gcm, nonce, (struct sr_bytes){aad, aad_size},
-                       (struct sr_bytes){sealed, size + SR_SEAL_TAG_BYTES}, out)
+    return sr_gcm_decrypt(aead->gcm, nonce, (struct sr_bytes){aad, aad_size},
+                       (struct sr_bytes){ciphertext, size + SR_AEAD_TAG_BYTES}, out)
                ? SR_OK
                : sr_err_set(err, SR_CORRUPT, "authentication failed");
 }

@@ -9,7 +9,7 @@
  * index would not be safe: after a restore they would repeat.
  *
  * A virtual machine that is resumed twice from one memory snapshot has the same key and counter in
- * both copies. So the owner of a long-lived sealer calls sr_sealer_randomize before each write.
+ * both copies. So the owner of a long-lived sealer calls sr_aead_randomize before each write.
  */
 #ifndef SR_STORAGE_KEYS_SEAL_H
 #define SR_STORAGE_KEYS_SEAL_H
@@ -20,34 +20,34 @@
 #include "base/err.h"
 #include "storage/keys/keyring.h"
 
-#define SR_SEAL_TAG_BYTES   16
-#define SR_SEAL_COUNTER_MAX (UINT64_C(1) << 32)
+#define SR_AEAD_TAG_BYTES   16
+#define SR_AEAD_COUNTER_MAX (UINT64_C(1) << 32)
 
 /* A sealer has one key. One thread at a time may use it. */
-struct sr_sealer;
+struct sr_aead;
 
-struct sr_sealer *sr_sealer_new(const uint8_t key[SR_KEY_BYTES]);
-void sr_sealer_free(struct sr_sealer *sealer); /* wipes; NULL is fine */
+struct sr_aead *sr_aead_new(const uint8_t key[SR_KEY_BYTES]);
+void sr_aead_free(struct sr_aead *aead); /* wipes; NULL is fine */
 
-/* Take the epoch's next counter value. Aborts at SR_SEAL_COUNTER_MAX; the owner must open a new
- * epoch long before (sr_sealer_spent). */
-uint64_t sr_sealer_next(struct sr_sealer *sealer);
-/* Put 32 new random bits in the upper half of the values that sr_sealer_next returns from now on.
+/* Take the epoch's next counter value. Aborts at SR_AEAD_COUNTER_MAX; the owner must open a new
+ * epoch long before (sr_aead_needs_rekey). */
+uint64_t sr_aead_next_counter(struct sr_aead *aead);
+/* Put 32 new random bits in the upper half of the values that sr_aead_next_counter returns from now on.
  * The lower half keeps counting, so one sealer still never repeats a value. */
-void sr_sealer_randomize(struct sr_sealer *sealer);
+void sr_aead_randomize(struct sr_aead *aead);
 /* Whether it is time to open a new epoch. */
-int sr_sealer_spent(const struct sr_sealer *sealer);
+int sr_aead_needs_rekey(const struct sr_aead *aead);
 
-/* Seal @size bytes of @plain to @out, which takes @size + SR_SEAL_TAG_BYTES and may be @plain
- * itself. The nonce is @domain (the kind of data) and @counter (from sr_sealer_next, used once).
+/* Seal @size bytes of @plain to @out, which takes @size + SR_AEAD_TAG_BYTES and may be @plain
+ * itself. The nonce is @domain (the kind of data) and @counter (from sr_aead_next_counter, used once).
  * @aad is authenticated but not encrypted. Fails only with SR_CRYPTO. */
-int sr_seal(struct sr_sealer *sealer, uint32_t domain, uint64_t counter, const void *aad,
+int sr_aead_encrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
             size_t aad_size, const void *plain, size_t size, uint8_t *out, struct sr_err *err);
 
-/* Open what sr_seal made: @sealed has @size + SR_SEAL_TAG_BYTES bytes, @out gets @size. SR_CORRUPT
+/* Open what sr_aead_encrypt made: @ciphertext has @size + SR_AEAD_TAG_BYTES bytes, @out gets @size. SR_CORRUPT
  * when the data is not authentic; @out is then wiped. */
-int sr_unseal(struct sr_sealer *sealer, uint32_t domain, uint64_t counter, const void *aad,
-              size_t aad_size, const uint8_t *sealed, size_t size, uint8_t *out,
+int sr_aead_decrypt(struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad,
+              size_t aad_size, const uint8_t *ciphertext, size_t size, uint8_t *out,
               struct sr_err *err);
 
 /* One domain for each kind of sealed data. */

@@ -14,7 +14,7 @@
 #include "storage/keys/subject_impl.h"
 
 /* Behind the ciphertext. */
-enum { NONCE_AT = SR_SEAL_TAG_BYTES, EPOCH_AT = NONCE_AT + 12, SIZE_AT = EPOCH_AT + 4 };
+enum { NONCE_AT = SR_AEAD_TAG_BYTES, EPOCH_AT = NONCE_AT + 12, SIZE_AT = EPOCH_AT + 4 };
 _Static_assert(SIZE_AT + 2 == SR_SUBJECT_OVERHEAD_BYTES, "layout");
 
 static void digest_of(struct sr_digest *digest, struct sr_bytes data, uint8_t ret[SR_DIGEST_BYTES])
@@ -86,22 +86,22 @@ struct sr_subject sr_subject_named(struct sr_subject_cipher *cipher, struct sr_b
     return subject;
 }
 
-size_t sr_subject_size_in(struct sr_bytes sealed)
+size_t sr_subject_size_in(struct sr_bytes ciphertext)
 {
-    return sealed.size < SR_SUBJECT_OVERHEAD_BYTES
+    return ciphertext.size < SR_SUBJECT_OVERHEAD_BYTES
                ? 0
-               : (size_t)sealed.data[sealed.size - 2] << 8 | sealed.data[sealed.size - 1];
+               : (size_t)ciphertext.data[ciphertext.size - 2] << 8 | ciphertext.data[ciphertext.size - 1];
 }
 
 struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_bytes name,
-                                struct sr_bytes sealed)
+                                struct sr_bytes ciphertext)
 {
-    size_t size = sr_subject_size_in(sealed);
+    size_t size = sr_subject_size_in(ciphertext);
     if (size == 0 || size > name.size) {
         return (struct sr_subject){0};
     }
     struct sr_subject subject = sr_subject_named(cipher, (struct sr_bytes){name.data, size});
-    subject.epoch = sr_get_u32(sealed.data + sealed.size - SR_SUBJECT_OVERHEAD_BYTES + EPOCH_AT);
+    subject.epoch = sr_get_u32(ciphertext.data + ciphertext.size - SR_SUBJECT_OVERHEAD_BYTES + EPOCH_AT);
     return subject;
 }
 
@@ -114,7 +114,7 @@ void sr_subject_expect(struct sr_subject_cipher *cipher, struct sr_bytes prefix)
     cipher->expected = subject;
 }
 
-bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
+bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                      struct sr_bytes value, uint8_t *out)
 {
     struct sr_subject subject =
@@ -130,7 +130,7 @@ bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, siz
     sr_check(state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW);
     sr_gcm_set_key(cipher->gcm, key);
     sr_secret_wipe(key, sizeof(key));
-    sr_check(sr_gcm_seal(cipher->gcm, nonce, name, value, out));
+    sr_check(sr_gcm_encrypt(cipher->gcm, nonce, name, value, out));
     pthread_rwlock_unlock(&cipher->table->lock);
 
     memcpy(end + NONCE_AT, nonce, sizeof(nonce));
@@ -139,19 +139,19 @@ bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, siz
     return state == SR_SUBJECT_KNOWN;
 }
 
-static bool open_with(struct sr_gcm *gcm, const uint8_t *key, struct sr_bytes name,
-                      struct sr_bytes sealed, uint8_t *out)
+static bool decrypt_with(struct sr_gcm *gcm, const uint8_t *key, struct sr_bytes name,
+                      struct sr_bytes ciphertext, uint8_t *out)
 {
-    size_t size = sealed.size - SR_SUBJECT_OVERHEAD_BYTES;
+    size_t size = ciphertext.size - SR_SUBJECT_OVERHEAD_BYTES;
     sr_gcm_set_key(gcm, key);
-    return sr_gcm_open(gcm, sealed.data + size + NONCE_AT, name,
-                       (struct sr_bytes){sealed.data, size + SR_SEAL_TAG_BYTES}, out);
+    return sr_gcm_decrypt(gcm, ciphertext.data + size + NONCE_AT, name,
+                       (struct sr_bytes){ciphertext.data, size + SR_AEAD_TAG_BYTES}, out);
 }
 
-int sr_subject_open(struct sr_subject_cipher *cipher, struct sr_bytes name, struct sr_bytes sealed,
+int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, struct sr_bytes ciphertext,
                     uint8_t *out, struct sr_err *err)
 {
-    struct sr_subject subject = sr_subject_of(cipher, name, sealed);
+    struct sr_subject subject = sr_subject_of(cipher, name, ciphertext);
     uint8_t key[SR_KEY_BYTES];
     pthread_rwlock_rdlock(&cipher->table->lock);
     enum sr_subject_state state = sr_subjects_look(cipher->table, &subject, key);
@@ -159,12 +159,12 @@ int sr_subject_open(struct sr_subject_cipher *cipher, struct sr_bytes name, stru
         sr_subjects_look_back(cipher->table, &subject, cipher->as_of, key)) {
         state = SR_SUBJECT_KNOWN;
     }
-    bool opens = (state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW) &&
-                 open_with(cipher->gcm, key, name, sealed, out);
+    bool decrypted = (state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW) &&
+                 decrypt_with(cipher->gcm, key, name, ciphertext, out);
     sr_secret_wipe(key, sizeof(key));
     pthread_rwlock_unlock(&cipher->table->lock);
     if (state == SR_SUBJECT_ERASED) {
         return SR_NOT_FOUND;
     }
-    return opens ? SR_OK : sr_err_set(err, SR_KEY, "no key of its subject opens a value");
+    return decrypted ? SR_OK : sr_err_set(err, SR_KEY, "no key of its subject opens a value");
 }

@@ -25,11 +25,11 @@ void sr_subject_cipher_as_of(struct sr_subject_cipher *cipher, uint32_t epoch);
 
 /* The subject @prefix, with epoch 0. */
 struct sr_subject sr_subject_named(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
-/* The size of the subject that @sealed names. 0: it is too short to be sealed. */
-size_t sr_subject_size_in(struct sr_bytes sealed);
-/* The key that @sealed, a value of the record @name, asks for. Zeros if it is malformed. */
+/* The size of the subject that @ciphertext names. 0: it is too short to be sealed. */
+size_t sr_subject_size_in(struct sr_bytes ciphertext);
+/* The key that @ciphertext, a value of the record @name, asks for. Zeros if it is malformed. */
 struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_bytes name,
-                                struct sr_bytes sealed);
+                                struct sr_bytes ciphertext);
 
 /* A value of the subject @prefix will be sealed soon: have the processor fetch its key. That takes
  * two dependent reads of memory. Each call begins the first for its subject, and the second for the
@@ -37,11 +37,11 @@ struct sr_subject sr_subject_of(struct sr_subject_cipher *cipher, struct sr_byte
 void sr_subject_expect(struct sr_subject_cipher *cipher, struct sr_bytes prefix);
 /* Seal @value of the record @name, whose first @subject_size bytes are its subject. @out takes
  * SR_SUBJECT_OVERHEAD_BYTES more than @value. Returns whether the key has a row already. */
-bool sr_subject_seal(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
+bool sr_subject_encrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, size_t subject_size,
                      struct sr_bytes value, uint8_t *out);
-/* Open @sealed to @out, which may be the same place. SR_NOT_FOUND, without @err: the subject was
+/* Open @ciphertext to @out, which may be the same place. SR_NOT_FOUND, without @err: the subject was
  * erased. SR_KEY: the key is missing, or does not open it. */
-int sr_subject_open(struct sr_subject_cipher *cipher, struct sr_bytes name, struct sr_bytes sealed,
+int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, struct sr_bytes ciphertext,
                     uint8_t *out, struct sr_err *err);
 
 enum sr_derivation {

@@ -249,7 +249,7 @@ int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, 
         point.rows - first > SR_SUBJECT_PIECE_ROWS ? first + SR_SUBJECT_PIECE_ROWS : point.rows;
     /* A buffer that grows leaves copies behind. */
     sr_buf_reserve(out,
-                   SR_KEY_BYTES + (size_t)(end - first) * SR_SUBJECT_ROW_BYTES + SR_SEAL_TAG_BYTES);
+                   SR_KEY_BYTES + (size_t)(end - first) * SR_SUBJECT_ROW_BYTES + SR_AEAD_TAG_BYTES);
     pthread_rwlock_rdlock(&table->lock);
     sr_check(first <= point.rows && point.rows <= table->point.rows &&
              point.epoch <= table->point.epoch);

@@ -43,19 +43,19 @@ void sr_audit_append(struct sr_store *store, const struct sr_audit_block *block)
 }
 
 static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_block *block,
-                   struct sr_buf *sealed, struct sr_err *err)
+                   struct sr_buf *encrypted, struct sr_err *err)
 {
     uint8_t number[8];
     sr_put_u64(number, block->end.number);
-    sr_buf_clear(sealed);
+    sr_buf_clear(encrypted);
     int status =
-        sr_sealed_value_make(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){number, sizeof(number)},
-                             block->bytes, sealed, err);
+        sr_value_encrypt(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){number, sizeof(number)},
+                             block->bytes, encrypted, err);
     if (status != SR_OK) {
         return status;
     }
     int code = mdb_put(txn, lmdb->audit, &(MDB_val){sizeof(number), number},
-                       &(MDB_val){sealed->size, sealed->data}, MDB_APPEND);
+                       &(MDB_val){encrypted->size, encrypted->data}, MDB_APPEND);
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write the audit log", err);
 }
 
@@ -86,7 +86,7 @@ int sr_audit_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtabl
     }
     sr_audit_span_pack(span, &scratch);
     int status =
-        sr_meta_put_sealed(lmdb, txn, NAME, (struct sr_bytes){scratch.data, scratch.size}, err);
+        sr_meta_put_encrypted(lmdb, txn, NAME, (struct sr_bytes){scratch.data, scratch.size}, err);
     if (status == SR_OK && !atomic_load(&lmdb->has_audit)) {
         status = sr_lmdb_format_add(lmdb, txn, SR_STORE_AUDIT, err);
         status = status == SR_OK ? sr_audit_table_open(lmdb, txn, MDB_CREATE, err) : status;
@@ -109,9 +109,9 @@ int sr_audit_span_load(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_a
     uint8_t packed[SR_AUDIT_SPAN_BYTES] = {0};
     struct sr_reader reader = sr_reader_of(packed, sizeof(packed));
     size_t size = 0;
-    int status = sr_meta_sealed_size(decryptor->lmdb, txn, NAME, &size, err);
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, NAME, &size, err);
     if (status == SR_OK) {
-        status = sr_meta_get_sealed(decryptor, txn, NAME, packed, sizeof(packed), err);
+        status = sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err);
     }
     sr_audit_span_read(&reader, ret);
     return status == SR_NOT_FOUND ? SR_OK : status;
@@ -157,24 +157,24 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
 {
     uint8_t wanted[8];
     MDB_val key = {sizeof(wanted), wanted};
-    MDB_val sealed = {0};
+    MDB_val encrypted = {0};
     MDB_cursor *rows = NULL;
     sr_put_u64(wanted, number);
     int code = mdb_cursor_open(cursor->txn, cursor->decryptor->lmdb->audit, &rows);
-    code = code == 0 ? mdb_cursor_get(rows, &key, &sealed, MDB_SET_RANGE) : code;
+    code = code == 0 ? mdb_cursor_get(rows, &key, &encrypted, MDB_SET_RANGE) : code;
     mdb_cursor_close(rows);
     if (code != 0) {
         return code == MDB_NOTFOUND
                    ? sr_audit_fault(err, number, "truncated: the log ends before it")
                    : sr_lmdb_failed(code, "read", err);
     }
-    size_t size = sealed.mv_size - SR_SEALED_OVERHEAD_BYTES;
+    size_t size = encrypted.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
     sr_buf_clear(&cursor->plain);
     int status = size == 0 || size > SR_AUDIT_BLOCK_BYTES_MAX
                      ? SR_CORRUPT
-                     : sr_sealed_value_open(cursor->decryptor, cursor->txn, SR_DOMAIN_AUDIT,
+                     : sr_value_decrypt(cursor->decryptor, cursor->txn, SR_DOMAIN_AUDIT,
                                             (struct sr_bytes){key.mv_data, key.mv_size},
-                                            (struct sr_bytes){sealed.mv_data, sealed.mv_size},
+                                            (struct sr_bytes){encrypted.mv_data, encrypted.mv_size},
                                             sr_buf_extend(&cursor->plain, size), err);
     if (status != SR_OK || !sr_audit_block_open((struct sr_bytes){cursor->plain.data, size}, ret)) {
         return sr_audit_fault(err, number, "edited or moved: the seal of its block is broken");

@@ -157,20 +157,20 @@ static int find_version(struct slice *slice, struct event *event, struct sr_vers
 {
     struct sr_bytes encrypted_name = {event->key.bytes, event->key.encrypted_name_size};
     MDB_val key;
-    MDB_val sealed;
+    MDB_val encrypted;
     int status;
 
     sr_idx_key_set_revision(&event->key, event->revision);
     key = sr_idx_key_val(&event->key);
-    status = mdb_cursor_get(slice->idx, &key, &sealed, MDB_SET_KEY);
+    status = mdb_cursor_get(slice->idx, &key, &encrypted, MDB_SET_KEY);
     if (status == MDB_NOTFOUND) {
         return damaged(event->revision, "in the log but not in the index", err);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_header_open(&slice->store->decryptor, slice->txn, encrypted_name, event->revision,
-                            &sealed, ret_version, err);
+    status = sr_header_decrypt(&slice->store->decryptor, slice->txn, encrypted_name, event->revision,
+                            &encrypted, ret_version, err);
     if (status == SR_OK && ret_version->sub != event->sub) {
         return damaged(event->revision, "index and log differ", err);
     }
@@ -182,8 +182,8 @@ static int remove_older(struct slice *slice, struct event *event, struct sr_err 
 {
     struct sr_version older;
     MDB_val key;
-    MDB_val sealed;
-    int status = mdb_cursor_get(slice->idx, &key, &sealed, MDB_NEXT);
+    MDB_val encrypted;
+    int status = mdb_cursor_get(slice->idx, &key, &encrypted, MDB_NEXT);
 
     if (status == MDB_NOTFOUND || (status == 0 && !sr_idx_key_same(&event->key, &key))) {
         return SR_OK;
@@ -191,7 +191,7 @@ static int remove_older(struct slice *slice, struct event *event, struct sr_err 
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_idx_entry_open(&slice->store->decryptor, slice->txn, key, sealed, &older, err);
+    status = sr_idx_entry_decrypt(&slice->store->decryptor, slice->txn, key, encrypted, &older, err);
     if (status == SR_OK) {
         status = remove_version(slice, event->key.encrypted_name_size, &older, err);
     }
@@ -204,7 +204,7 @@ static int remove_tombstone(struct slice *slice, const struct event *event,
 {
     struct sr_store *store = slice->store;
     struct sr_buf links = {0};
-    int status = sr_key_is_grouped(store->lmdb.codec, event->key.bytes)
+    int status = sr_name_is_grouped(store->lmdb.codec, event->key.bytes)
                      ? sr_record_links(slice->log, version, &links, err)
                      : SR_OK;
 

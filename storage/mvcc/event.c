@@ -102,7 +102,7 @@ static int read_name(struct sr_event_reader *reader, struct sr_event *ret, struc
     int status = sr_record_split(&stored, ret->version.mod_revision, &reader->parts, err);
 
     if (status == SR_OK) {
-        status = sr_key_decode(reader->decryptor->lmdb->codec, reader->parts.links,
+        status = sr_name_decrypt(reader->decryptor->lmdb->codec, reader->parts.links,
                                reader->parts.encrypted_name, &reader->key, err);
         ret->key = (struct sr_bytes){reader->key.data, reader->key.size};
     }
@@ -133,10 +133,10 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
     return status == SR_OK ? read_name(reader, ret, err) : status;
 }
 
-int sr_event_open(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err)
+int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err)
 {
     sr_buf_clear(&reader->plain);
-    return sr_record_open(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->parts,
+    return sr_record_decrypt(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->parts,
                           &event->version, &reader->plain, err);
 }
 
@@ -145,7 +145,7 @@ int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub
 {
     int status = sr_event_find(reader, revision, sub, ret, err);
 
-    return status == SR_OK ? sr_event_open(reader, ret, err) : status;
+    return status == SR_OK ? sr_event_decrypt(reader, ret, err) : status;
 }
 
 void sr_event_reader_close(struct sr_event_reader *reader)

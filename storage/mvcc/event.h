@@ -31,7 +31,7 @@ int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub
  * proved of them yet. The second one is needed only for events that matter. */
 int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub,
                   struct sr_event *ret, struct sr_err *err);
-int sr_event_open(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err);
+int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err);
 void sr_event_reader_close(struct sr_event_reader *reader); /* wipes */
 
 #endif

@@ -90,7 +90,7 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
     int status = sr_event_find(reader, events->revision, events->sub, &event, err);
 
     if (status == SR_OK && event.version.mod_revision > last) {
-        status = sr_event_open(reader, &event, err); /* or damage could pass for the end */
+        status = sr_event_decrypt(reader, &event, err); /* or damage could pass for the end */
     }
     if (status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last)) {
         move_to(events, last + 1, 0);
@@ -105,7 +105,7 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
     if (!is_wanted(events)) {
         return SR_AGAIN;
     }
-    status = sr_event_open(reader, &event, err);
+    status = sr_event_decrypt(reader, &event, err);
     events->version = event.version;
     events->value = (struct sr_bytes){reader->plain.data, event.version.value_size};
     return status;

@@ -61,7 +61,7 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
 
     sr_buf_clear(plain);
     sr_buf_append(plain, entry->value, version->value_size);
-    int status = sr_record_seal(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
+    int status = sr_record_encrypt(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
                                 plain, &flush->scratch, err);
     if (status != SR_OK) {
         return status;
@@ -148,7 +148,7 @@ static int fill(struct flush *flush, struct sr_err *err)
     }
     if (store->incoming.size > 0) {
         status =
-            sr_meta_put_sealed(&store->lmdb, flush->txn, "incoming",
+            sr_meta_put_encrypted(&store->lmdb, flush->txn, "incoming",
                                (struct sr_bytes){store->incoming.data, store->incoming.size}, err);
     }
     if (status != SR_OK) {
@@ -251,7 +251,7 @@ static int flush_once(struct flush *flush, struct sr_err *err)
     } else {
         mdb_txn_abort(flush->txn);
     }
-    sr_sealed_value_end(&store->lmdb, status == SR_OK);
+    sr_value_txn_end(&store->lmdb, status == SR_OK);
     if (status != SR_OK) {
         store->lmdb.digests = committed;
     }

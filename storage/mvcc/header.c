@@ -7,7 +7,7 @@
 #include "base/check.h"
 
 #define TOMBSTONE_BIT UINT32_C(0x80000000)
-#define SEALED_BIT    UINT32_C(0x40000000)
+#define ENCRYPTED_BIT    UINT32_C(0x40000000)
 
 static int impossible(int64_t revision, struct sr_err *err)
 {
@@ -16,13 +16,13 @@ static int impossible(int64_t revision, struct sr_err *err)
 
 void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version)
 {
-    sr_check((version->value_size & (TOMBSTONE_BIT | SEALED_BIT)) == 0);
+    sr_check((version->value_size & (TOMBSTONE_BIT | ENCRYPTED_BIT)) == 0);
     sr_put_u64(out, (uint64_t)version->create_revision);
     sr_put_u64(out + 8, (uint64_t)version->version);
     sr_put_u64(out + 16, (uint64_t)version->lease);
     sr_put_u32(out + 24, version->sub);
     sr_put_u32(out + 28, version->value_size | (version->tombstone ? TOMBSTONE_BIT : 0) |
-                             (version->sealed ? SEALED_BIT : 0));
+                             (version->encrypted ? ENCRYPTED_BIT : 0));
 }
 
 int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
@@ -35,13 +35,13 @@ int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
         .version = (int64_t)sr_get_u64(in + 8),
         .lease = (int64_t)sr_get_u64(in + 16),
         .sub = sr_get_u32(in + 24),
-        .value_size = size & ~(TOMBSTONE_BIT | SEALED_BIT),
-        .sealed = (size & SEALED_BIT) != 0,
+        .value_size = size & ~(TOMBSTONE_BIT | ENCRYPTED_BIT),
+        .encrypted = (size & ENCRYPTED_BIT) != 0,
         .tombstone = (size & TOMBSTONE_BIT) != 0,
     };
 
     if (version.create_revision < 0 || version.create_revision > revision || version.version < 0 ||
-        (version.sealed && (version.tombstone || version.version == 0))) {
+        (version.encrypted && (version.tombstone || version.version == 0))) {
         return impossible(revision, err);
     }
     *ret_version = version;
@@ -54,7 +54,7 @@ static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
 {
     out = sr_put_varint(out, (uint64_t)(version->mod_revision - version->create_revision));
     out = sr_put_varint(out,
-                        (uint64_t)version->version << 1 | (version->tombstone || version->sealed));
+                        (uint64_t)version->version << 1 | (version->tombstone || version->encrypted));
     return sr_put_varint(out, (uint64_t)version->lease);
 }
 
@@ -67,7 +67,7 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
     version->create_revision = (int64_t)((uint64_t)version->mod_revision - age);
     version->version = (int64_t)(number >> 1);
     version->tombstone = number == 1;
-    version->sealed = number > 1 && (number & 1) != 0;
+    version->encrypted = number > 1 && (number & 1) != 0;
     version->lease = (int64_t)sr_read_varint(reader);
 }
 

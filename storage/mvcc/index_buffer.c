@@ -132,11 +132,11 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
 
     sr_buf_clear(scratch);
     idx_key.encrypted_name_size =
-        sr_key_encode_links(lmdb->codec, sr_memtable_key(entry), scratch, idx_key.bytes);
+        sr_name_encrypt_links(lmdb->codec, sr_memtable_key(entry), scratch, idx_key.bytes);
     sr_idx_key_set_revision(&idx_key, revision);
     status = sr_links_add(lmdb, cursor, (struct sr_bytes){scratch->data, scratch->size}, err);
     if (status == SR_OK) {
-        status = sr_header_seal(lmdb, mdb_cursor_txn(cursor),
+        status = sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
                                 (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
                                 &entry->version, scratch, err);
     }

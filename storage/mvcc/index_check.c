@@ -20,14 +20,14 @@ static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
 {
     const struct index *index = arg;
 
-    return sr_key_compare(index->lmdb->codec, a.data, a.size, b.data, b.size);
+    return sr_name_compare(index->lmdb->codec, a.data, a.size, b.data, b.size);
 }
 
 static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct index *index = arg;
     struct sr_version version;
-    int status = sr_idx_entry_open(&index->decryptor, index->txn, sr_lmdb_val(key),
+    int status = sr_idx_entry_decrypt(&index->decryptor, index->txn, sr_lmdb_val(key),
                                    sr_lmdb_val(value), &version, err);
 
     if (status == SR_OK && version.mod_revision <= index->indexed) {

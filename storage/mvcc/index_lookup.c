@@ -14,7 +14,7 @@ static int misplaced(struct sr_view *view)
 
 static int compare_keys(const struct sr_view *view, const MDB_val *a, const MDB_val *b)
 {
-    return sr_key_compare(view->store->lmdb.codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
+    return sr_name_compare(view->store->lmdb.codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
 }
 
 bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key)
@@ -30,24 +30,24 @@ bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key)
     return true;
 }
 
-static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *sealed,
+static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *encrypted,
                        struct sr_version *ret_version)
 {
     if (!sr_index_page_is_whole(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
-    return sr_idx_entry_open(&view->decryptor, view->txn, *key, *sealed, ret_version, &view->err);
+    return sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, ret_version, &view->err);
 }
 
 int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *wanted,
-                         MDB_val *ret_sealed, struct sr_version *ret_version, int *ret_status)
+                         MDB_val *ret_encrypted, struct sr_version *ret_version, int *ret_status)
 {
     const MDB_val sought = *wanted;
     struct sr_version neighbour;
     MDB_val before;
-    MDB_val sealed;
+    MDB_val encrypted;
     int status = SR_OK;
-    int code = mdb_cursor_get(cursor, wanted, ret_sealed, MDB_SET_RANGE);
+    int code = mdb_cursor_get(cursor, wanted, ret_encrypted, MDB_SET_RANGE);
 
     *ret_status = SR_OK;
     if (code != 0 && code != MDB_NOTFOUND) {
@@ -56,21 +56,21 @@ int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *want
     if (code == 0) {
         status = compare_keys(view, &sought, wanted) > 0
                      ? misplaced(view)
-                     : check_entry(view, wanted, ret_sealed, ret_version);
+                     : check_entry(view, wanted, ret_encrypted, ret_version);
     }
-    int there = mdb_cursor_get(cursor, &before, &sealed, code == 0 ? MDB_PREV : MDB_LAST);
+    int there = mdb_cursor_get(cursor, &before, &encrypted, code == 0 ? MDB_PREV : MDB_LAST);
     if (there != 0 && there != MDB_NOTFOUND) {
         return there;
     }
     if (status == SR_OK && there == 0) {
         status = compare_keys(view, &before, &sought) >= 0
                      ? misplaced(view)
-                     : check_entry(view, &before, &sealed, &neighbour);
+                     : check_entry(view, &before, &encrypted, &neighbour);
     }
     *ret_status = status;
     if (status != SR_OK || code != 0) {
         return code;
     }
     /* Move back to the entry found. At the first entry there was no step back to undo. */
-    return mdb_cursor_get(cursor, wanted, ret_sealed, there == 0 ? MDB_NEXT : MDB_FIRST);
+    return mdb_cursor_get(cursor, wanted, ret_encrypted, there == 0 ? MDB_NEXT : MDB_FIRST);
 }

@@ -16,12 +16,12 @@
 bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key);
 
 /* Move @cursor, on the index, to the first entry at or after @wanted. Returns 0, MDB_NOTFOUND or
- * another LMDB code. With 0, *@wanted and *@ret_sealed are the entry found, and
+ * another LMDB code. With 0, *@wanted and *@ret_encrypted are the entry found, and
  * *@ret_version is its header.
  *
  * Look at @ret_status first. It is SR_OK, or SR_CORRUPT when the neighbours show that the place is
  * wrong; view->err then has the reason. */
 int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *wanted,
-                         MDB_val *ret_sealed, struct sr_version *ret_version, int *ret_status);
+                         MDB_val *ret_encrypted, struct sr_version *ret_version, int *ret_status);
 
 #endif

@@ -21,7 +21,7 @@ static size_t pack_row(const struct sr_lmdb *lmdb, int64_t lease, struct sr_byte
                        struct sr_buf *links, uint8_t out[ROW_BYTES_MAX])
 {
     sr_put_u64(out, (uint64_t)lease);
-    return ID_BYTES + sr_key_encode_links(lmdb->codec, name, links, out + ID_BYTES);
+    return ID_BYTES + sr_name_encrypt_links(lmdb->codec, name, links, out + ID_BYTES);
 }
 
 static bool is_of(const MDB_val *row, const uint8_t id[ID_BYTES])
@@ -54,18 +54,18 @@ int sr_attached_clear(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t id, struct sr_
 }
 
 static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_bytes name,
-                   struct sr_buf *sealed, struct sr_err *err)
+                   struct sr_buf *encrypted, struct sr_err *err)
 {
     uint8_t row[ROW_BYTES_MAX];
-    sr_buf_clear(sealed);
-    size_t size = pack_row(lmdb, lease, name, sealed, row);
-    int status = sr_sealed_value_make(lmdb, txn, SR_DOMAIN_LEASE, (struct sr_bytes){row, size},
-                                      (struct sr_bytes){0}, sealed, err);
+    sr_buf_clear(encrypted);
+    size_t size = pack_row(lmdb, lease, name, encrypted, row);
+    int status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_LEASE, (struct sr_bytes){row, size},
+                                      (struct sr_bytes){0}, encrypted, err);
     if (status != SR_OK) {
         return status;
     }
     MDB_val key = {size, row};
-    MDB_val value = {sealed->size, sealed->data};
+    MDB_val value = {encrypted->size, encrypted->data};
     int code =
         sr_table_digest_put(&lmdb->digests, SR_DIGEST_ATTACHED, txn, lmdb->attached, key, value);
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a key of a lease", err);
@@ -88,7 +88,7 @@ static int delete_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct 
 int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtable *memtable,
                       struct sr_err *err)
 {
-    struct sr_buf sealed = {0};
+    struct sr_buf encrypted = {0};
     int status = SR_OK;
     for (const struct sr_memtable_entry *entry = sr_memtable_log(memtable, 0, 0);
          entry != NULL && status == SR_OK; entry = sr_memtable_log_next(entry)) {
@@ -101,10 +101,10 @@ int sr_attached_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_memtab
             status = delete_row(lmdb, txn, before, sr_memtable_key(entry), err);
         }
         if (now != 0 && status == SR_OK) {
-            status = put_row(lmdb, txn, now, sr_memtable_key(entry), &sealed, err);
+            status = put_row(lmdb, txn, now, sr_memtable_key(entry), &encrypted, err);
         }
     }
-    sr_buf_close(&sealed);
+    sr_buf_close(&encrypted);
     return status;
 }
 
@@ -148,18 +148,18 @@ static int take_row(struct sr_lease_search *search, struct sr_view *view, const 
     struct sr_bytes whole = {row->mv_data, row->mv_size};
     uint8_t nothing[1];
     if (row->mv_size > ROW_BYTES_MAX ||
-        value->mv_size % SR_LINK_BYTES != SR_SEALED_OVERHEAD_BYTES) {
+        value->mv_size % SR_LINK_BYTES != SR_ENCRYPTED_OVERHEAD_BYTES) {
         (void)sr_err_set(&view->err, SR_CORRUPT, "a key of a lease: bad size");
         return sr_view_failed(view, err);
     }
-    struct sr_bytes links = {value->mv_data, value->mv_size - SR_SEALED_OVERHEAD_BYTES};
-    struct sr_bytes sealed = {links.data + links.size, SR_SEALED_OVERHEAD_BYTES};
-    int status = sr_sealed_value_open(&view->decryptor, view->txn, SR_DOMAIN_LEASE, whole, sealed,
+    struct sr_bytes links = {value->mv_data, value->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
+    struct sr_bytes encrypted = {links.data + links.size, SR_ENCRYPTED_OVERHEAD_BYTES};
+    int status = sr_value_decrypt(&view->decryptor, view->txn, SR_DOMAIN_LEASE, whole, encrypted,
                                       nothing, &view->err);
     if (status == SR_OK) {
         search->last_size = whole.size - ID_BYTES;
         memcpy(search->last, whole.data + ID_BYTES, search->last_size);
-        status = sr_key_decode(view->store->lmdb.codec, links,
+        status = sr_name_decrypt(view->store->lmdb.codec, links,
                                (struct sr_bytes){search->last, search->last_size}, &search->name,
                                &view->err);
     }

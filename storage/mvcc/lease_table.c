@@ -84,17 +84,17 @@ int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr
     return SR_OK;
 }
 
-static int open_row(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
-                    const MDB_val *sealed, struct sr_lease *ret, struct sr_err *err)
+static int decrypt_row(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
+                    const MDB_val *encrypted, struct sr_lease *ret, struct sr_err *err)
 {
     uint8_t packed[SR_LEASE_BYTES];
     if (key->mv_size != NUMBER_BYTES ||
-        sealed->mv_size != sizeof(packed) + SR_SEALED_OVERHEAD_BYTES) {
+        encrypted->mv_size != sizeof(packed) + SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "lease: bad size");
     }
-    int status = sr_sealed_value_open(
+    int status = sr_value_decrypt(
         decryptor, txn, SR_DOMAIN_LEASE, (struct sr_bytes){key->mv_data, key->mv_size},
-        (struct sr_bytes){sealed->mv_data, sealed->mv_size}, packed, err);
+        (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, packed, err);
     return status == SR_OK ? sr_lease_unpack(packed, sr_get_u64(key->mv_data), ret, err)
                            : sr_err_prefix(err, "lease");
 }
@@ -107,20 +107,20 @@ int sr_leases_read(struct sr_decryptor *decryptor, MDB_txn *txn, uint64_t *after
     uint8_t first[NUMBER_BYTES];
     sr_put_u64(first, *after + 1);
     MDB_val key = {sizeof(first), first};
-    MDB_val sealed = {0};
+    MDB_val encrypted = {0};
     MDB_cursor *cursor = NULL;
     int status = SR_OK;
     int code = mdb_cursor_open(txn, decryptor->lmdb->lease, &cursor);
     if (code == 0) {
-        code = mdb_cursor_get(cursor, &key, &sealed, MDB_SET_RANGE);
+        code = mdb_cursor_get(cursor, &key, &encrypted, MDB_SET_RANGE);
     }
     for (size_t i = 0; code == 0 && status == SR_OK && i < max; i++) {
         struct sr_lease lease;
-        status = open_row(decryptor, txn, &key, &sealed, &lease, err);
+        status = decrypt_row(decryptor, txn, &key, &encrypted, &lease, err);
         if (status == SR_OK) {
             sr_buf_append(out, &lease, sizeof(lease));
             *after = lease.number;
-            code = mdb_cursor_get(cursor, &key, &sealed, MDB_NEXT);
+            code = mdb_cursor_get(cursor, &key, &encrypted, MDB_NEXT);
         }
     }
     mdb_cursor_close(cursor);
@@ -131,19 +131,19 @@ int sr_leases_read_since(struct sr_decryptor *decryptor, MDB_txn *txn, int64_t s
                          struct sr_buf *out, struct sr_err *err)
 {
     MDB_val key = {0};
-    MDB_val sealed = {0};
+    MDB_val encrypted = {0};
     MDB_cursor *cursor = NULL;
     struct sr_lease lease = {.revision = INT64_MAX};
     int status = SR_OK;
     int code = mdb_cursor_open(txn, decryptor->lmdb->lease, &cursor);
     if (code == 0) {
-        code = mdb_cursor_get(cursor, &key, &sealed, MDB_LAST);
+        code = mdb_cursor_get(cursor, &key, &encrypted, MDB_LAST);
     }
     while (code == 0 && status == SR_OK && lease.revision >= since) {
-        status = open_row(decryptor, txn, &key, &sealed, &lease, err);
+        status = decrypt_row(decryptor, txn, &key, &encrypted, &lease, err);
         if (status == SR_OK && lease.revision >= since) {
             sr_buf_append(out, &lease, sizeof(lease));
-            code = mdb_cursor_get(cursor, &key, &sealed, MDB_PREV);
+            code = mdb_cursor_get(cursor, &key, &encrypted, MDB_PREV);
         }
     }
     mdb_cursor_close(cursor);
@@ -199,7 +199,7 @@ static int begin_tables(struct sr_store *store, MDB_txn *txn, struct sr_err *err
 }
 
 static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_lease_change *change,
-                        struct sr_buf *sealed, struct sr_err *err)
+                        struct sr_buf *encrypted, struct sr_err *err)
 {
     uint8_t number[NUMBER_BYTES];
     uint8_t packed[SR_LEASE_BYTES];
@@ -212,14 +212,14 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
                          : sr_lmdb_failed(code, "end a lease", err);
     }
     sr_lease_pack(&change->lease, packed);
-    sr_buf_clear(sealed);
-    int status = sr_sealed_value_make(&store->lmdb, txn, SR_DOMAIN_LEASE,
+    sr_buf_clear(encrypted);
+    int status = sr_value_encrypt(&store->lmdb, txn, SR_DOMAIN_LEASE,
                                       (struct sr_bytes){number, sizeof(number)},
-                                      (struct sr_bytes){packed, sizeof(packed)}, sealed, err);
+                                      (struct sr_bytes){packed, sizeof(packed)}, encrypted, err);
     if (status != SR_OK) {
         return status;
     }
-    MDB_val value = {sealed->size, sealed->data};
+    MDB_val value = {encrypted->size, encrypted->data};
     int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_LEASE, txn, store->lmdb.lease,
                                    key, value);
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write a lease", err);
@@ -229,7 +229,7 @@ static int write_count(struct sr_store *store, MDB_txn *txn, uint64_t granted, s
 {
     uint8_t packed[8];
     sr_put_u64(packed, granted);
-    return sr_meta_put_sealed(&store->lmdb, txn, SR_LEASES_GRANTED_NAME,
+    return sr_meta_put_encrypted(&store->lmdb, txn, SR_LEASES_GRANTED_NAME,
                               (struct sr_bytes){packed, sizeof(packed)}, err);
 }
 
@@ -239,13 +239,13 @@ int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtab
     if (memtable->state.leases_granted == 0) {
         return SR_OK; /* and so no key can be under one */
     }
-    struct sr_buf sealed = {0};
+    struct sr_buf encrypted = {0};
     int status = begin_tables(store, txn, err);
     for (const struct sr_lease_change *change = memtable->leases; change != NULL && status == SR_OK;
          change = change->next) {
-        status = write_change(store, txn, change, &sealed, err);
+        status = write_change(store, txn, change, &encrypted, err);
     }
-    sr_buf_close(&sealed);
+    sr_buf_close(&encrypted);
     if (status == SR_OK && memtable->state.leases_granted != store->durable.leases_granted) {
         status = write_count(store, txn, memtable->state.leases_granted, err);
     }

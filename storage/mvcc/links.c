@@ -25,7 +25,7 @@ static int put_link(struct sr_lmdb *lmdb, MDB_cursor *cursor, MDB_val key, struc
     static const struct sr_version version = {.mod_revision = SR_LINK_REVISION, .tombstone = true};
     struct sr_buf header = {0};
     int status =
-        sr_header_seal(lmdb, mdb_cursor_txn(cursor), (struct sr_bytes){key.mv_data, SR_LINK_BYTES},
+        sr_header_encrypt(lmdb, mdb_cursor_txn(cursor), (struct sr_bytes){key.mv_data, SR_LINK_BYTES},
                        &version, &header, err);
 
     if (status == SR_OK) {
@@ -65,14 +65,14 @@ static int find_group(struct sr_decryptor *decryptor, MDB_cursor *cursor, const 
     struct sr_version version;
     MDB_val value;
 
-    sr_key_group(decryptor->lmdb->codec, link, group.bytes);
+    sr_name_group(decryptor->lmdb->codec, link, group.bytes);
     sr_idx_key_set_first(&group);
     MDB_val key = sr_idx_key_val(&group);
     int code = mdb_cursor_get(cursor, &key, &value, MDB_SET_RANGE);
     if (code != 0) {
         return code == MDB_NOTFOUND ? SR_NOT_FOUND : lookup_failed(code, err);
     }
-    int status = sr_idx_entry_open(decryptor, mdb_cursor_txn(cursor), key, value, &version, err);
+    int status = sr_idx_entry_decrypt(decryptor, mdb_cursor_txn(cursor), key, value, &version, err);
     if (status != SR_OK) {
         return status;
     }

@@ -36,7 +36,7 @@
 _Static_assert(MDB_VERSION_MAJOR == 0 && MDB_VERSION_MINOR == 9,
                "Strongroom needs LMDB 0.9: pages.h reads its file format");
 
-static _Thread_local const struct sr_keycodec *thread_codec;
+static _Thread_local const struct sr_name_cipher *thread_codec;
 
 void sr_lmdb_enter(const struct sr_lmdb *lmdb)
 {
@@ -59,7 +59,7 @@ static int idx_compare(const MDB_val *a, const MDB_val *b)
 {
     prefetch_page(b->mv_data);
     sr_check(thread_codec != NULL); /* sr_lmdb_enter was not called */
-    return sr_key_compare(thread_codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
+    return sr_name_compare(thread_codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
 }
 
 /* The order is LMDB's own, that of bytes. */
@@ -172,7 +172,7 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     }
     if (status == SR_OK) {
         lmdb->names_dek_id = dek_id;
-        status = sr_keycodec_new(options->keyring, dek_id, &lmdb->codec, err);
+        status = sr_name_cipher_new(options->keyring, dek_id, &lmdb->codec, err);
     }
     if (status == SR_NOT_FOUND) {
         status = sr_err_set(err, SR_KEY, "the keyring does not have the data key of the names");
@@ -326,7 +326,7 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
         status = sr_lmdb_failed(status, "create database", err);
         goto out;
     }
-    sr_sealed_value_end(&lmdb, true);
+    sr_value_txn_end(&lmdb, true);
     if (empty) {
         status = sync_dir(options->dir, err);
     }
@@ -350,7 +350,7 @@ void sr_lmdb_close(struct sr_lmdb *lmdb)
     if (thread_codec == lmdb->codec) {
         thread_codec = NULL;
     }
-    sr_keycodec_free(lmdb->codec);
-    sr_sealer_free(lmdb->session.sealer);
+    sr_name_cipher_free(lmdb->codec);
+    sr_aead_free(lmdb->session.aead);
     memset(lmdb, 0, sizeof(*lmdb));
 }

@@ -35,13 +35,13 @@
 
 #define SR_STORE_FORMAT          1
 
-#define SR_SEALED_PREFIX_BYTES   12
-#define SR_SEALED_OVERHEAD_BYTES (SR_SEALED_PREFIX_BYTES + SR_SEAL_TAG_BYTES)
+#define SR_ENCRYPTED_PREFIX_BYTES   12
+#define SR_ENCRYPTED_OVERHEAD_BYTES (SR_ENCRYPTED_PREFIX_BYTES + SR_AEAD_TAG_BYTES)
 #define SR_SHORT_BIT             0x80u
 
 /* The epoch under which this process seals. Only for the flush thread. */
 struct sr_session {
-    struct sr_sealer *sealer; /* NULL: the next sealed value opens an epoch */
+    struct sr_aead *aead; /* NULL: the next sealed value opens an epoch */
     uint32_t epoch;
     uint32_t dek_id;
     uint8_t salt[SR_SALT_BYTES];
@@ -67,11 +67,11 @@ struct sr_lmdb {
     atomic_bool may_shorten; /* no version that cannot read the short form will come back */
     bool is_short;           /* flush thread: this transaction writes that form */
     const struct sr_keyring *keyring;
-    struct sr_keycodec *codec;
+    struct sr_name_cipher *codec;
     struct sr_session session;
     struct sr_table_digests digests; /* flush thread: including its open transaction */
     uint32_t names_dek_id;
-    struct sr_counter sealed; /* values, since the open */
+    struct sr_counter encrypted; /* values, since the open */
 };
 
 /* Open or create the environment, with the checks of sr_store_open. A new one starts with @initial
@@ -102,15 +102,15 @@ int sr_lmdb_failed(int code, const char *what, struct sr_err *err);
 
 /* Seal @plain and append the result to @out. If needed, this starts an epoch and stores its salt
  * through @txn. */
-int sr_sealed_value_make(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
+int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
                          struct sr_bytes plain, struct sr_buf *out, struct sr_err *err);
 /* Call this when a transaction with sealed values has ended. */
-void sr_sealed_value_end(struct sr_lmdb *lmdb, bool committed);
+void sr_value_txn_end(struct sr_lmdb *lmdb, bool committed);
 
 /* Write value @name of `meta` as it is, and seal @plain into it. */
 int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes value,
                 struct sr_err *err);
-int sr_meta_put_sealed(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes plain,
+int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes plain,
                        struct sr_err *err);
 /* Encrypt @packed and the table digests as the value "state". This must be the last write of @txn.
  */
@@ -124,7 +124,7 @@ int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed
 struct sr_decryptor {
     const struct sr_lmdb *lmdb;
     struct {
-        struct sr_sealer *sealer; /* NULL: empty */
+        struct sr_aead *aead; /* NULL: empty */
         uint32_t epoch;
     } slots[SR_DECRYPTOR_SLOTS];
     struct sr_read_ahead log_ahead; /* follows the records that it opens */
@@ -133,19 +133,19 @@ struct sr_decryptor {
 void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmdb);
 void sr_decryptor_close(struct sr_decryptor *decryptor);
 
-/* Decrypt @sealed to @out, which takes sealed.size less SR_SEALED_OVERHEAD_BYTES. SR_CORRUPT
+/* Decrypt @encrypted to @out, which takes sealed.size less SR_ENCRYPTED_OVERHEAD_BYTES. SR_CORRUPT
  * when it is no sealed value or is not authentic. */
-int sr_sealed_value_open(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
-                         struct sr_bytes aad, struct sr_bytes sealed, uint8_t *out,
+int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
+                         struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
                          struct sr_err *err);
 /* Value @name of `meta` as it is. SR_CORRUPT when there is none. */
 int sr_meta_get(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, MDB_val *ret,
                 struct sr_err *err);
 /* The size of value @name of `meta`, decrypted. SR_NOT_FOUND, without @err, when there is none. */
-int sr_meta_sealed_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
+int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
                         size_t *ret_size, struct sr_err *err);
 /* Decrypt value @name of `meta`, which must hold @size bytes. */
-int sr_meta_get_sealed(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name, uint8_t *out,
+int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name, uint8_t *out,
                        size_t size, struct sr_err *err);
 /* Decrypt the @size bytes and the digests that sr_meta_put_state stored, and verify that `meta` has
  * exactly the rows that it had then. SR_CORRUPT. */

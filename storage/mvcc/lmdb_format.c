@@ -27,18 +27,18 @@ static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[F
                       struct sr_err *err)
 {
     uint8_t aad[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES];
-    struct sr_buf sealed = {0};
+    struct sr_buf encrypted = {0};
     int status = sr_meta_put(lmdb, txn, "format", (struct sr_bytes){format, FORMAT_BYTES}, err);
 
     if (status == SR_OK) {
-        status = sr_sealed_value_make(lmdb, txn, SR_DOMAIN_META,
+        status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_META,
                                       (struct sr_bytes){aad, check_aad(aad, format)},
-                                      (struct sr_bytes){0}, &sealed, err);
+                                      (struct sr_bytes){0}, &encrypted, err);
     }
     if (status == SR_OK) {
-        status = sr_meta_put(lmdb, txn, "check", (struct sr_bytes){sealed.data, sealed.size}, err);
+        status = sr_meta_put(lmdb, txn, "check", (struct sr_bytes){encrypted.data, encrypted.size}, err);
     }
-    sr_buf_close(&sealed);
+    sr_buf_close(&encrypted);
     return status;
 }
 
@@ -134,11 +134,11 @@ static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FO
     if (status != SR_OK) {
         return status;
     }
-    if (value.mv_size != SR_SEALED_OVERHEAD_BYTES) {
+    if (value.mv_size != SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "meta: check has %zu bytes", value.mv_size);
     }
     sr_decryptor_init(&decryptor, lmdb);
-    status = sr_sealed_value_open(&decryptor, txn, SR_DOMAIN_META,
+    status = sr_value_decrypt(&decryptor, txn, SR_DOMAIN_META,
                                   (struct sr_bytes){aad, check_aad(aad, format)},
                                   (struct sr_bytes){value.mv_data, value.mv_size}, nothing, err);
     sr_decryptor_close(&decryptor);

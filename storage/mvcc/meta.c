@@ -84,14 +84,14 @@ static int read_clock(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_re
 {
     uint8_t packed[SR_REQUEST_CLOCK_BYTES];
     size_t size;
-    int status = sr_meta_sealed_size(decryptor->lmdb, txn, SR_REQUEST_CLOCK_NAME, &size, err);
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, SR_REQUEST_CLOCK_NAME, &size, err);
 
     if (status == SR_NOT_FOUND) {
         return SR_OK; /* it does not run yet */
     }
     if (status == SR_OK) {
         status =
-            sr_meta_get_sealed(decryptor, txn, SR_REQUEST_CLOCK_NAME, packed, sizeof(packed), err);
+            sr_meta_get_decrypted(decryptor, txn, SR_REQUEST_CLOCK_NAME, packed, sizeof(packed), err);
     }
     return status == SR_OK ? sr_request_clock_unpack(packed, ret, err) : status;
 }
@@ -101,14 +101,14 @@ static int read_leases_granted(struct sr_decryptor *decryptor, MDB_txn *txn, uin
 {
     uint8_t packed[8];
     size_t size;
-    int status = sr_meta_sealed_size(decryptor->lmdb, txn, SR_LEASES_GRANTED_NAME, &size, err);
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, SR_LEASES_GRANTED_NAME, &size, err);
 
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
     if (status == SR_OK) {
         status =
-            sr_meta_get_sealed(decryptor, txn, SR_LEASES_GRANTED_NAME, packed, sizeof(packed), err);
+            sr_meta_get_decrypted(decryptor, txn, SR_LEASES_GRANTED_NAME, packed, sizeof(packed), err);
     }
     if (status == SR_OK) {
         *ret = sr_get_u64(packed);

@@ -26,26 +26,26 @@ int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write meta", err);
 }
 
-int sr_meta_put_sealed(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes plain,
+int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_bytes plain,
                        struct sr_err *err)
 {
-    struct sr_buf sealed = {0};
+    struct sr_buf encrypted = {0};
     int status =
-        sr_sealed_value_make(lmdb, txn, SR_DOMAIN_META, sr_bytes_of(name), plain, &sealed, err);
+        sr_value_encrypt(lmdb, txn, SR_DOMAIN_META, sr_bytes_of(name), plain, &encrypted, err);
 
     if (status == SR_OK) {
-        status = sr_meta_put(lmdb, txn, name, (struct sr_bytes){sealed.data, sealed.size}, err);
+        status = sr_meta_put(lmdb, txn, name, (struct sr_bytes){encrypted.data, encrypted.size}, err);
     }
-    sr_buf_close(&sealed);
+    sr_buf_close(&encrypted);
     return status;
 }
 
-int sr_meta_sealed_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
+int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
                         size_t *ret_size, struct sr_err *err)
 {
     MDB_val key = sr_lmdb_val(sr_bytes_of(name));
-    MDB_val sealed;
-    int status = mdb_get(txn, lmdb->meta, &key, &sealed);
+    MDB_val encrypted;
+    int status = mdb_get(txn, lmdb->meta, &key, &encrypted);
 
     if (status == MDB_NOTFOUND) {
         return SR_NOT_FOUND;
@@ -53,27 +53,27 @@ int sr_meta_sealed_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *na
     if (status != 0) {
         return sr_lmdb_failed(status, "read meta", err);
     }
-    if (sealed.mv_size < SR_SEALED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "meta: %s has %zu bytes", name, sealed.mv_size);
+    if (encrypted.mv_size < SR_ENCRYPTED_OVERHEAD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "meta: %s has %zu bytes", name, encrypted.mv_size);
     }
-    *ret_size = sealed.mv_size - SR_SEALED_OVERHEAD_BYTES;
+    *ret_size = encrypted.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
     return SR_OK;
 }
 
-int sr_meta_get_sealed(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name, uint8_t *out,
+int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name, uint8_t *out,
                        size_t size, struct sr_err *err)
 {
-    MDB_val sealed;
-    int status = sr_meta_get(decryptor->lmdb, txn, name, &sealed, err);
+    MDB_val encrypted;
+    int status = sr_meta_get(decryptor->lmdb, txn, name, &encrypted, err);
 
     if (status != SR_OK) {
         return status;
     }
-    if (sealed.mv_size != size + SR_SEALED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "meta: %s has %zu bytes", name, sealed.mv_size);
+    if (encrypted.mv_size != size + SR_ENCRYPTED_OVERHEAD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "meta: %s has %zu bytes", name, encrypted.mv_size);
     }
-    status = sr_sealed_value_open(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
-                                  (struct sr_bytes){sealed.mv_data, sealed.mv_size}, out, err);
+    status = sr_value_decrypt(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
+                                  (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "meta: %s", name);
 }
 
@@ -87,7 +87,7 @@ int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed
         sr_buf_append_u64(&plain, lmdb->digests.sums[i]);
     }
     int status =
-        sr_meta_put_sealed(lmdb, txn, "state", (struct sr_bytes){plain.data, plain.size}, err);
+        sr_meta_put_encrypted(lmdb, txn, "state", (struct sr_bytes){plain.data, plain.size}, err);
     sr_buf_wipe(&plain);
     return status;
 }
@@ -98,7 +98,7 @@ int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out
     struct sr_buf plain = {0};
     size_t total = size + sizeof(ret_digests->key) + sizeof(ret_digests->sums);
     int status =
-        sr_meta_get_sealed(decryptor, txn, "state", sr_buf_extend(&plain, total), total, err);
+        sr_meta_get_decrypted(decryptor, txn, "state", sr_buf_extend(&plain, total), total, err);
     if (status == SR_OK) {
         struct sr_reader reader = sr_reader_of(plain.data, plain.size);
         sr_read_copy(&reader, out, size);

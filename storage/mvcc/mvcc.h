@@ -21,7 +21,7 @@ struct sr_version {
     uint32_t sub;        /* place within its revision */
     uint32_t value_size; /* of the plaintext */
     bool tombstone;      /* then create_revision and version are 0 */
-    bool sealed;         /* the value is, under the key of its subject (subject_value.h) */
+    bool encrypted;         /* the value is, under the key of its subject (subject_value.h) */
 };
 
 /* How much work may still be done. Each name looked at counts as one; reading a value counts as one

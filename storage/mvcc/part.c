@@ -70,17 +70,17 @@ void sr_part_secret_unref(struct sr_part_secret *secret)
 /* ---- Disk ---- */
 
 /* Append value @name of `meta`, if it exists. */
-static int read_sealed(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name,
+static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const char *name,
                        struct sr_buf *out, struct sr_err *err)
 {
     size_t size = 0;
     size_t before = out->size;
-    int status = sr_meta_sealed_size(decryptor->lmdb, txn, name, &size, err);
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, name, &size, err);
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
     if (status == SR_OK) {
-        status = sr_meta_get_sealed(decryptor, txn, name, sr_buf_extend(out, size), size, err);
+        status = sr_meta_get_decrypted(decryptor, txn, name, sr_buf_extend(out, size), size, err);
     }
     if (status != SR_OK) {
         out->size = before;
@@ -91,9 +91,9 @@ static int read_sealed(struct sr_decryptor *decryptor, MDB_txn *txn, const char 
 int sr_part_read(const struct sr_part_row *row, struct sr_decryptor *decryptor, MDB_txn *txn,
                  struct sr_buf *ret_packed, struct sr_buf *ret_secret, struct sr_err *err)
 {
-    int status = read_sealed(decryptor, txn, row->name, ret_packed, err);
+    int status = read_decrypted(decryptor, txn, row->name, ret_packed, err);
     if (status == SR_OK && row->secret_name != NULL) {
-        status = read_sealed(decryptor, txn, row->secret_name, ret_secret, err);
+        status = read_decrypted(decryptor, txn, row->secret_name, ret_secret, err);
     }
     return status;
 }
@@ -162,12 +162,12 @@ int sr_parts_write(struct sr_store *store, MDB_txn *txn, struct sr_part *const p
         if (part == NULL || part == durable) {
             continue;
         }
-        status = sr_meta_put_sealed(&store->lmdb, txn, row->name,
+        status = sr_meta_put_encrypted(&store->lmdb, txn, row->name,
                                     (struct sr_bytes){part->packed, part->size}, err);
         if (status == SR_OK && part->secret != NULL &&
             (durable == NULL || durable->secret != part->secret)) {
             status =
-                sr_meta_put_sealed(&store->lmdb, txn, row->secret_name,
+                sr_meta_put_encrypted(&store->lmdb, txn, row->secret_name,
                                    (struct sr_bytes){part->secret->bytes, part->secret->size}, err);
         }
     }

@@ -54,7 +54,7 @@ static struct sr_bytes aad_of(uint8_t out[AAD_BYTES], uint8_t table, struct sr_b
 
 /* ---- The index ---- */
 
-int sr_header_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
+int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
                    const struct sr_version *version, struct sr_buf *out, struct sr_err *err)
 {
     uint8_t aad[AAD_BYTES];
@@ -63,35 +63,35 @@ int sr_header_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted
     uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER;
 
     sr_buf_clear(out);
-    return sr_sealed_value_make(lmdb, txn, domain, aad_of(aad, 'i', encrypted_name, version), plain,
+    return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'i', encrypted_name, version), plain,
                                 out, err);
 }
 
-int sr_header_open(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
-                   int64_t revision, const MDB_val *sealed, struct sr_version *ret_version,
+int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
+                   int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
                    struct sr_err *err)
 {
     uint8_t aad[AAD_BYTES];
     uint8_t header[SR_ANY_HEADER_BYTES];
-    bool shortened = is_short(sealed);
-    struct sr_bytes plain = {header, sealed->mv_size - SR_SEALED_OVERHEAD_BYTES};
+    bool shortened = is_short(encrypted);
+    struct sr_bytes plain = {header, encrypted->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
 
     if (plain.size > sizeof(header)) { /* or less than nothing */
         return sr_err_set(err, SR_CORRUPT, "revision %lld: header of %zu bytes",
-                          (long long)revision, sealed->mv_size);
+                          (long long)revision, encrypted->mv_size);
     }
     *ret_version = (struct sr_version){.mod_revision = revision};
     int status =
-        sr_sealed_value_open(decryptor, txn, shortened ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER,
+        sr_value_decrypt(decryptor, txn, shortened ? SR_DOMAIN_SHORT_HEADER : SR_DOMAIN_HEADER,
                              aad_of(aad, 'i', encrypted_name, ret_version),
-                             (struct sr_bytes){sealed->mv_data, sealed->mv_size}, header, err);
+                             (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, header, err);
     if (status != SR_OK) {
         return sr_err_prefix(err, "header of revision %lld", (long long)revision);
     }
     return sr_header_unpack_index(plain, shortened, ret_version, err);
 }
 
-int sr_idx_entry_open(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val sealed,
+int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val encrypted,
                       struct sr_version *ret_version, struct sr_err *err)
 {
     struct sr_bytes name = {key.mv_data, 0};
@@ -99,13 +99,13 @@ int sr_idx_entry_open(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key,
     int status = sr_idx_key_parse(&key, &name, &revision, err);
 
     return status == SR_OK
-               ? sr_header_open(decryptor, txn, name, revision, &sealed, ret_version, err)
+               ? sr_header_decrypt(decryptor, txn, name, revision, &encrypted, ret_version, err)
                : status;
 }
 
 /* ---- The log ---- */
 
-int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
+int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                    const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
                    struct sr_err *err)
 {
@@ -113,7 +113,7 @@ int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
     uint8_t header[SR_ANY_HEADER_BYTES];
     uint8_t bytes[SR_ENCRYPTED_NAME_BYTES_MAX];
     struct sr_buf links = {0};
-    struct sr_bytes name = {bytes, sr_key_encode_links(lmdb->codec, key, &links, bytes)};
+    struct sr_bytes name = {bytes, sr_name_encrypt_links(lmdb->codec, key, &links, bytes)};
     uint32_t domain = lmdb->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD;
 
     sr_buf_append(value, header, sr_header_pack_record(header, lmdb->is_short, version));
@@ -133,7 +133,7 @@ int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
         sr_buf_append(out, links.data, links.size);
         sr_buf_close(&links);
     }
-    return sr_sealed_value_make(lmdb, txn, domain, aad_of(aad, 'l', name, version),
+    return sr_value_encrypt(lmdb, txn, domain, aad_of(aad, 'l', name, version),
                                 (struct sr_bytes){value->data, value->size}, out, err);
 }
 
@@ -198,22 +198,22 @@ int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *r
 
     ret->is_short = is_short(stored);
     ret->links = sr_read_bytes(&reader, read_head(&reader, &ret->encrypted_name));
-    ret->sealed = sr_read_bytes(&reader, reader.size - reader.offset);
-    return reader.failed || ret->sealed.size < SR_SEALED_OVERHEAD_BYTES
+    ret->encrypted = sr_read_bytes(&reader, reader.size - reader.offset);
+    return reader.failed || ret->encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES
                ? impossible_record(revision, err)
                : SR_OK;
 }
 
-int sr_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
+int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
                    struct sr_version *version, struct sr_buf *value, struct sr_err *err)
 {
     uint8_t aad[AAD_BYTES];
     size_t before = value->size;
-    size_t size = record->sealed.size - SR_SEALED_OVERHEAD_BYTES;
+    size_t size = record->encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES;
     uint8_t *plain = sr_buf_extend(value, size);
-    int status = sr_sealed_value_open(
+    int status = sr_value_decrypt(
         decryptor, txn, record->is_short ? SR_DOMAIN_SHORT_RECORD : SR_DOMAIN_RECORD,
-        aad_of(aad, 'l', record->encrypted_name, version), record->sealed, plain, err);
+        aad_of(aad, 'l', record->encrypted_name, version), record->encrypted, plain, err);
 
     value->size = before;
     if (status != SR_OK) {
@@ -239,7 +239,7 @@ size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,
     size_t links = read_head(&reader, &name);
 
     return (shortened ? 1 : 2) + encrypted_name_size + (links > 0) + links +
-           SR_SEALED_OVERHEAD_BYTES +
+           SR_ENCRYPTED_OVERHEAD_BYTES +
            sr_padded_size(version->value_size + sr_header_pack_record(header, shortened, version) +
                           1);
 }
@@ -331,7 +331,7 @@ int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     if (!sr_bytes_equal(record.encrypted_name, encrypted_name)) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld: its record is of another key", revision);
     }
-    status = sr_record_open(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err);
+    status = sr_record_decrypt(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err);
     if (status == SR_OK && !headers_agree(&found, version)) {
         value->size -= found.value_size;
         return sr_err_set(err, SR_CORRUPT, "record of revision %lld: index and log differ",

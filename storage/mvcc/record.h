@@ -75,27 +75,27 @@ static inline void sr_log_key_pack(uint8_t out[SR_LOG_KEY_BYTES], int64_t revisi
 }
 
 /* Flush thread: set @out to the sealed header of @version. */
-int sr_header_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
+int sr_header_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes encrypted_name,
                    const struct sr_version *version, struct sr_buf *out, struct sr_err *err);
-/* Decrypt the header @sealed of the idx entry (@encrypted_name, @revision). */
-int sr_header_open(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
-                   int64_t revision, const MDB_val *sealed, struct sr_version *ret_version,
+/* Decrypt the header @encrypted of the idx entry (@encrypted_name, @revision). */
+int sr_header_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes encrypted_name,
+                   int64_t revision, const MDB_val *encrypted, struct sr_version *ret_version,
                    struct sr_err *err);
 /* The same for an entry whose @key is not parsed yet. SR_CORRUPT, SR_KEY. */
-int sr_idx_entry_open(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val sealed,
+int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val key, MDB_val encrypted,
                       struct sr_version *ret_version, struct sr_err *err);
 
 /* The parts of a record. Nothing is proved of them. */
 struct sr_record {
     struct sr_bytes encrypted_name;
     struct sr_bytes links;
-    struct sr_bytes sealed;
+    struct sr_bytes encrypted;
     bool is_short;
 };
 
 /* Flush thread: set @out to the record of @version. Header and padding are appended to @value for
  * that. */
-int sr_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
+int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                    const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
                    struct sr_err *err);
 /* Find the encrypted name in @first, the first piece of a record. False: it has none. */
@@ -109,7 +109,7 @@ int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *r
                     struct sr_err *err);
 /* Decrypt @record, which was found at the revision and sub of @version. Complete @version, and
  * append the value to @value. SR_CORRUPT, SR_KEY. */
-int sr_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
+int sr_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const struct sr_record *record,
                    struct sr_version *version, struct sr_buf *value, struct sr_err *err);
 /* How large the record of @version is, whose first piece is @first. */
 size_t sr_record_bytes(const MDB_val *first, size_t encrypted_name_size,

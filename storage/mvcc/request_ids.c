@@ -105,7 +105,7 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
         status = sr_lmdb_failed(code, "read a remembered request", err);
         goto out;
     }
-    status = sr_request_record_open(&decryptor, txn, &key, &value, &item, err);
+    status = sr_request_record_decrypt(&decryptor, txn, &key, &value, &item, err);
     if (status != SR_OK) {
         goto out;
     }
@@ -239,7 +239,7 @@ int sr_requests_load(struct sr_store *store, MDB_txn *txn, struct sr_decryptor *
     }
     for (; code == 0; code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) {
         struct sr_remembered *item = NULL;
-        status = sr_request_record_open(decryptor, txn, &key, &value, &item, err);
+        status = sr_request_record_decrypt(decryptor, txn, &key, &value, &item, err);
         if (status != SR_OK) {
             goto out;
         }
@@ -299,26 +299,26 @@ static int write_clock(struct sr_store *store, MDB_txn *txn, const struct sr_req
 {
     uint8_t packed[SR_REQUEST_CLOCK_BYTES];
     sr_request_clock_pack(clock, packed);
-    return sr_meta_put_sealed(&store->lmdb, txn, SR_REQUEST_CLOCK_NAME,
+    return sr_meta_put_encrypted(&store->lmdb, txn, SR_REQUEST_CLOCK_NAME,
                               (struct sr_bytes){packed, sizeof(packed)}, err);
 }
 
 int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_remembered *list,
                       const struct sr_request_clock *clock, bool may_remove, struct sr_err *err)
 {
-    struct sr_buf sealed = {0};
+    struct sr_buf encrypted = {0};
     int status = SR_OK;
     uint64_t last = 0;
     for (struct sr_remembered *item = list; item != NULL && status == SR_OK; item = item->next) {
         uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
         sr_check(item->next == NULL || item->next->number > item->number);
         sr_put_u64(key_bytes, item->number);
-        status = sr_request_record_seal(&store->lmdb, txn, item, &sealed, err);
+        status = sr_request_record_encrypt(&store->lmdb, txn, item, &encrypted, err);
         if (status != SR_OK) {
             break;
         }
         MDB_val key = {sizeof(key_bytes), key_bytes};
-        MDB_val value = {sealed.size, sealed.data};
+        MDB_val value = {encrypted.size, encrypted.data};
         int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_REQUEST, txn,
                                        store->lmdb.request, key, value);
         if (code != 0) {
@@ -326,7 +326,7 @@ int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_remembered
         }
         last = item->number;
     }
-    sr_buf_close(&sealed);
+    sr_buf_close(&encrypted);
     uint64_t first = last < SR_REMEMBERED_REQUESTS_MAX ? 0 : last - SR_REMEMBERED_REQUESTS_MAX + 1;
     if (status == SR_OK && clock->runs) {
         first = clock->first;

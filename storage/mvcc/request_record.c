@@ -38,18 +38,18 @@ void sr_request_record_pack(const struct sr_remembered *item, struct sr_buf *out
     sr_buf_append(out, item->body, item->size);
 }
 
-int sr_request_record_seal(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_remembered *item,
-                           struct sr_buf *ret_sealed, struct sr_err *err)
+int sr_request_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_remembered *item,
+                           struct sr_buf *ret_encrypted, struct sr_err *err)
 {
     struct sr_buf plain = {0};
     sr_request_record_pack(item, &plain);
 
     uint8_t number[SR_REQUEST_KEY_BYTES];
     sr_put_u64(number, item->number);
-    sr_buf_clear(ret_sealed);
-    int status = sr_sealed_value_make(lmdb, txn, SR_DOMAIN_REQUEST,
+    sr_buf_clear(ret_encrypted);
+    int status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_REQUEST,
                                       (struct sr_bytes){number, sizeof(number)},
-                                      (struct sr_bytes){plain.data, plain.size}, ret_sealed, err);
+                                      (struct sr_bytes){plain.data, plain.size}, ret_encrypted, err);
     sr_secret_wipe(plain.data, plain.size);
     sr_buf_close(&plain);
     return status;
@@ -86,18 +86,18 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_re
     return SR_OK;
 }
 
-int sr_request_record_open(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
-                           const MDB_val *sealed, struct sr_remembered **ret, struct sr_err *err)
+int sr_request_record_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, const MDB_val *key,
+                           const MDB_val *encrypted, struct sr_remembered **ret, struct sr_err *err)
 {
     if (key->mv_size != SR_REQUEST_KEY_BYTES ||
-        sealed->mv_size < SR_SEALED_OVERHEAD_BYTES + RECORD_HEADER_BYTES) {
+        encrypted->mv_size < SR_ENCRYPTED_OVERHEAD_BYTES + RECORD_HEADER_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "remembered request: bad size");
     }
-    size_t size = sealed->mv_size - SR_SEALED_OVERHEAD_BYTES;
+    size_t size = encrypted->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
     uint8_t *plain = sr_alloc(size);
-    int status = sr_sealed_value_open(
+    int status = sr_value_decrypt(
         decryptor, txn, SR_DOMAIN_REQUEST, (struct sr_bytes){key->mv_data, key->mv_size},
-        (struct sr_bytes){sealed->mv_data, sealed->mv_size}, plain, err);
+        (struct sr_bytes){encrypted->mv_data, encrypted->mv_size}, plain, err);
     if (status == SR_OK) {
         status = sr_request_record_parse(sr_get_u64(key->mv_data), (struct sr_bytes){plain, size},
                                          ret, err);

@@ -15,16 +15,16 @@
 #define HIDDEN_MAX 64
 
 /* Move the cursor to @key, as sr_index_lookup_seek does. */
-static int seek(struct sr_lmdb_scan *scan, MDB_val *key, MDB_val *sealed, int *ret_status)
+static int seek(struct sr_lmdb_scan *scan, MDB_val *key, MDB_val *encrypted, int *ret_status)
 {
     struct sr_version version;
 
-    return sr_index_lookup_seek(scan->view, scan->cursor, key, sealed, &version, ret_status);
+    return sr_index_lookup_seek(scan->view, scan->cursor, key, encrypted, &version, ret_status);
 }
 
-/* Authenticate the entry (@key, @sealed) at the cursor, and make it the current place and version.
+/* Authenticate the entry (@key, @encrypted) at the cursor, and make it the current place and version.
  */
-static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_val *sealed)
+static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_val *encrypted)
 {
     struct sr_view *view = scan->view;
 
@@ -32,7 +32,7 @@ static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_v
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
     int status =
-        sr_idx_entry_open(&view->decryptor, view->txn, *key, *sealed, &scan->version, &view->err);
+        sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version, &view->err);
     if (status == SR_OK) {
         scan->place.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
         memcpy(scan->place.bytes, key->mv_data, scan->place.encrypted_name_size);
@@ -43,7 +43,7 @@ static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_v
 /* Decrypt the name at the current place, which the scan then returns. */
 static int show(struct sr_lmdb_scan *scan)
 {
-    int status = sr_key_decode(
+    int status = sr_name_decrypt(
         scan->view->store->lmdb.codec, (struct sr_bytes){scan->links.data, scan->links.size},
         (struct sr_bytes){scan->place.bytes, scan->place.encrypted_name_size}, &scan->name,
         &scan->view->err);
@@ -57,7 +57,7 @@ static int show(struct sr_lmdb_scan *scan)
 static void update_group(struct sr_lmdb_scan *scan)
 {
     if (scan->links.size > 0) {
-        sr_key_group(scan->view->store->lmdb.codec,
+        sr_name_group(scan->view->store->lmdb.codec,
                      scan->links.data + scan->links.size - SR_LINK_BYTES, scan->group);
     }
 }
@@ -65,7 +65,7 @@ static void update_group(struct sr_lmdb_scan *scan)
 static bool is_in_group(const struct sr_lmdb_scan *scan)
 {
     if (scan->links.size == 0) {
-        return !sr_key_is_grouped(scan->view->store->lmdb.codec, scan->place.bytes);
+        return !sr_name_is_grouped(scan->view->store->lmdb.codec, scan->place.bytes);
     }
     return scan->place.encrypted_name_size > SR_GROUP_BYTES &&
            memcmp(scan->place.bytes, scan->group, SR_GROUP_BYTES) == 0;
@@ -93,16 +93,16 @@ static void leave_group(struct sr_lmdb_scan *scan)
 
 /* ---- The scan ---- */
 
-/* Find the first name with a visible version, starting with the entry (@key, @sealed) at the
+/* Find the first name with a visible version, starting with the entry (@key, @encrypted) at the
  * cursor. @code and @status are the results of moving the cursor there. */
-static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *sealed)
+static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key, MDB_val *encrypted)
 {
     size_t hidden = 0;
 
     scan->valid = false;
     for (;;) {
         if (status == SR_OK && code != MDB_NOTFOUND) {
-            status = code == 0 ? take_entry(scan, key, sealed)
+            status = code == 0 ? take_entry(scan, key, encrypted)
                                : sr_lmdb_failed(code, "scan index", &scan->view->err);
         }
         if (status != SR_OK) {
@@ -123,7 +123,7 @@ static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key,
             sr_idx_key_set_revision(&scan->place, scan->revision);
         }
         *key = sr_idx_key_val(&scan->place);
-        code = seek(scan, key, sealed, &status);
+        code = seek(scan, key, encrypted, &status);
         if (is_too_new && code == 0 && status == SR_OK && !sr_idx_key_same(&scan->place, key)) {
             hidden += 1 + scan->links.size / SR_LINK_BYTES;
         }
@@ -140,7 +140,7 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
                       bool above, int64_t revision)
 {
     MDB_val key;
-    MDB_val sealed;
+    MDB_val encrypted;
     int status;
     int code;
 
@@ -162,7 +162,7 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
         above = true;
     }
     scan->place.encrypted_name_size =
-        sr_key_encode_links(view->store->lmdb.codec, begin, &scan->links, scan->place.bytes);
+        sr_name_encrypt_links(view->store->lmdb.codec, begin, &scan->links, scan->place.bytes);
     update_group(scan);
     if (above) {
         sr_idx_key_set_last(&scan->place);
@@ -170,29 +170,29 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
         sr_idx_key_set_first(&scan->place);
     }
     key = sr_idx_key_val(&scan->place);
-    code = seek(scan, &key, &sealed, &status);
-    return settle(scan, code, status, &key, &sealed);
+    code = seek(scan, &key, &encrypted, &status);
+    return settle(scan, code, status, &key, &encrypted);
 }
 
 int sr_lmdb_scan_next(struct sr_lmdb_scan *scan)
 {
     MDB_val key;
-    MDB_val sealed;
+    MDB_val encrypted;
     int status;
     int code;
 
     sr_lmdb_enter(&scan->view->store->lmdb);
     for (int steps = 0; steps < STEPS_MAX && !scan->hidden; steps++) {
-        code = mdb_cursor_get(scan->cursor, &key, &sealed, MDB_NEXT);
+        code = mdb_cursor_get(scan->cursor, &key, &encrypted, MDB_NEXT);
         if (code != 0 || !sr_idx_key_same(&scan->place, &key)) {
-            return settle(scan, code, SR_OK, &key, &sealed);
+            return settle(scan, code, SR_OK, &key, &encrypted);
         }
     }
     scan->hidden = false;
     sr_idx_key_set_last(&scan->place);
     key = sr_idx_key_val(&scan->place);
-    code = seek(scan, &key, &sealed, &status);
-    return settle(scan, code, status, &key, &sealed);
+    code = seek(scan, &key, &encrypted, &status);
+    return settle(scan, code, status, &key, &encrypted);
 }
 
 void sr_lmdb_scan_close(struct sr_lmdb_scan *scan)

@@ -79,7 +79,7 @@ static int compare_names(void *arg, struct sr_bytes a, struct sr_bytes b)
 {
     const struct slice *slice = arg;
 
-    return sr_key_compare(slice->lmdb->codec, a.data, a.size, b.data, b.size);
+    return sr_name_compare(slice->lmdb->codec, a.data, a.size, b.data, b.size);
 }
 
 static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
@@ -89,7 +89,7 @@ static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, s
     int status = visit_any(slice, key, value, err);
 
     if (status == SR_OK) {
-        status = sr_idx_entry_open(&slice->decryptor, slice->pages.txn, sr_lmdb_val(key),
+        status = sr_idx_entry_decrypt(&slice->decryptor, slice->pages.txn, sr_lmdb_val(key),
                                    sr_lmdb_val(value), &version, err);
     }
     if (status == SR_OK) {

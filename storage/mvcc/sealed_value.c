@@ -23,7 +23,7 @@ static uint32_t form_of(uint32_t domain)
 }
 
 static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t dek_id,
-                  const uint8_t salt[SR_SALT_BYTES], struct sr_sealer **ret, struct sr_err *err)
+                  const uint8_t salt[SR_SALT_BYTES], struct sr_aead **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     char label[48];
@@ -40,7 +40,7 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t dek_id,
     if (status != SR_OK) {
         return status;
     }
-    *ret = sr_sealer_new(key);
+    *ret = sr_aead_new(key);
     sr_secret_wipe(key, sizeof(key));
     return SR_OK;
 }
@@ -87,11 +87,11 @@ static int session_begin(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
         return status;
     }
     sr_random_bytes(fresh.salt, sizeof(fresh.salt));
-    status = derive(lmdb, fresh.epoch, fresh.dek_id, fresh.salt, &fresh.sealer, err);
+    status = derive(lmdb, fresh.epoch, fresh.dek_id, fresh.salt, &fresh.aead, err);
     if (status != SR_OK) {
         return status;
     }
-    sr_sealer_free(session->sealer);
+    sr_aead_free(session->aead);
     *session = fresh;
     return SR_OK;
 }
@@ -118,15 +118,15 @@ static int session_store(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
     return SR_OK;
 }
 
-int sr_sealed_value_make(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
+int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct sr_bytes aad,
                          struct sr_bytes plain, struct sr_buf *out, struct sr_err *err)
 {
     struct sr_session *session = &lmdb->session;
     uint64_t counter;
-    uint8_t *sealed;
+    uint8_t *encrypted;
     int status = SR_OK;
 
-    if (session->sealer == NULL || sr_sealer_spent(session->sealer) ||
+    if (session->aead == NULL || sr_aead_needs_rekey(session->aead) ||
         session->dek_id != sr_keyring_active_id(lmdb->keyring)) {
         status = session_begin(lmdb, txn, err);
     }
@@ -137,23 +137,23 @@ int sr_sealed_value_make(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, st
         return status;
     }
     if (!session->is_randomized) {
-        sr_sealer_randomize(session->sealer);
+        sr_aead_randomize(session->aead);
         session->is_randomized = true;
     }
-    sr_count(&lmdb->sealed, 1);
-    counter = sr_sealer_next(session->sealer);
-    sealed = sr_buf_extend(out, plain.size + SR_SEALED_OVERHEAD_BYTES);
-    sr_put_u32(sealed, session->epoch | form_of(domain));
-    sr_put_u64(sealed + 4, counter);
-    status = sr_seal(session->sealer, domain, counter, aad.data, aad.size, plain.data, plain.size,
-                     sealed + SR_SEALED_PREFIX_BYTES, err);
+    sr_count(&lmdb->encrypted, 1);
+    counter = sr_aead_next_counter(session->aead);
+    encrypted = sr_buf_extend(out, plain.size + SR_ENCRYPTED_OVERHEAD_BYTES);
+    sr_put_u32(encrypted, session->epoch | form_of(domain));
+    sr_put_u64(encrypted + 4, counter);
+    status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data, plain.size,
+                     encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
     if (status != SR_OK) {
-        out->size -= plain.size + SR_SEALED_OVERHEAD_BYTES;
+        out->size -= plain.size + SR_ENCRYPTED_OVERHEAD_BYTES;
     }
     return status;
 }
 
-void sr_sealed_value_end(struct sr_lmdb *lmdb, bool committed)
+void sr_value_txn_end(struct sr_lmdb *lmdb, bool committed)
 {
     struct sr_session *session = &lmdb->session;
 
@@ -173,25 +173,25 @@ void sr_decryptor_init(struct sr_decryptor *decryptor, const struct sr_lmdb *lmd
 void sr_decryptor_close(struct sr_decryptor *decryptor)
 {
     for (size_t i = 0; i < SR_DECRYPTOR_SLOTS; i++) {
-        sr_sealer_free(decryptor->slots[i].sealer);
+        sr_aead_free(decryptor->slots[i].aead);
     }
     memset(decryptor, 0, sizeof(*decryptor));
 }
 
 /* The sealer of @epoch: from a slot, or derived from its salt. */
 static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t epoch,
-                          struct sr_sealer **ret, struct sr_err *err)
+                          struct sr_aead **ret, struct sr_err *err)
 {
     const struct sr_lmdb *lmdb = decryptor->lmdb;
     size_t slot = epoch % SR_DECRYPTOR_SLOTS;
-    struct sr_sealer *sealer = decryptor->slots[slot].sealer;
+    struct sr_aead *aead = decryptor->slots[slot].aead;
     uint8_t key_bytes[EPOCH_KEY_BYTES];
     MDB_val key = {sizeof(key_bytes), key_bytes};
     MDB_val value;
     int status;
 
-    if (sealer != NULL && decryptor->slots[slot].epoch == epoch) {
-        *ret = sealer;
+    if (aead != NULL && decryptor->slots[slot].epoch == epoch) {
+        *ret = aead;
         return SR_OK;
     }
     sr_put_u32(key_bytes, epoch);
@@ -206,33 +206,33 @@ static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t
         return sr_err_set(err, SR_CORRUPT, "epoch %u: %zu bytes", (unsigned)epoch, value.mv_size);
     }
     const uint8_t *bytes = value.mv_data;
-    status = derive(lmdb, epoch, sr_get_u32(bytes + SR_SALT_BYTES), bytes, &sealer, err);
+    status = derive(lmdb, epoch, sr_get_u32(bytes + SR_SALT_BYTES), bytes, &aead, err);
     if (status != SR_OK) {
         return status;
     }
-    sr_sealer_free(decryptor->slots[slot].sealer);
-    decryptor->slots[slot].sealer = sealer;
+    sr_aead_free(decryptor->slots[slot].aead);
+    decryptor->slots[slot].aead = aead;
     decryptor->slots[slot].epoch = epoch;
-    *ret = sealer;
+    *ret = aead;
     return SR_OK;
 }
 
-int sr_sealed_value_open(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
-                         struct sr_bytes aad, struct sr_bytes sealed, uint8_t *out,
+int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t domain,
+                         struct sr_bytes aad, struct sr_bytes encrypted, uint8_t *out,
                          struct sr_err *err)
 {
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
 
-    if (sealed.size < SR_SEALED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "a box of %zu bytes", sealed.size);
+    if (encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "a box of %zu bytes", encrypted.size);
     }
-    uint32_t epoch = sr_get_u32(sealed.data) ^ form_of(domain);
-    uint64_t counter = sr_get_u64(sealed.data + 4);
-    int status = decryptor_find(decryptor, txn, epoch, &sealer, err);
+    uint32_t epoch = sr_get_u32(encrypted.data) ^ form_of(domain);
+    uint64_t counter = sr_get_u64(encrypted.data + 4);
+    int status = decryptor_find(decryptor, txn, epoch, &aead, err);
     if (status != SR_OK) {
         return status;
     }
-    return sr_unseal(sealer, domain, counter, aad.data, aad.size,
-                     sealed.data + SR_SEALED_PREFIX_BYTES, sealed.size - SR_SEALED_OVERHEAD_BYTES,
+    return sr_aead_decrypt(aead, domain, counter, aad.data, aad.size,
+                     encrypted.data + SR_ENCRYPTED_PREFIX_BYTES, encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES,
                      out, err);
 }

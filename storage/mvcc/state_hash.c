@@ -14,7 +14,7 @@ enum {
     EVENT_COMPACTION = 3,
     /* 4 and 5 are events of parts (storage/state/parts.c), as others may be. */
     EVENT_LEASE = 6,
-    EVENT_SEALED_PUT = 12
+    EVENT_ENCRYPTED_PUT = 12
 };
 
 struct sr_statehash {
@@ -59,7 +59,7 @@ void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct s
                         const struct sr_version *version)
 {
     uint8_t head[1 + 4 + 4 + 4 + 4 * 8];
-    head[0] = version->tombstone ? EVENT_DELETE : version->sealed ? EVENT_SEALED_PUT : EVENT_PUT;
+    head[0] = version->tombstone ? EVENT_DELETE : version->encrypted ? EVENT_ENCRYPTED_PUT : EVENT_PUT;
     sr_put_u32(head + 1, version->sub);
     sr_put_u32(head + 5, (uint32_t)key.size);
     sr_put_u32(head + 9, (uint32_t)value.size);

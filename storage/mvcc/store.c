@@ -236,7 +236,7 @@ uint32_t sr_store_oldest_key(const struct sr_store *store)
     return store->lmdb.names_dek_id;
 }
 
-uint64_t sr_store_sealed(const struct sr_store *store)
+uint64_t sr_store_encrypted_count(const struct sr_store *store)
 {
-    return sr_counter_read(&store->lmdb.sealed);
+    return sr_counter_read(&store->lmdb.encrypted);
 }

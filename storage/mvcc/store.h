@@ -145,7 +145,7 @@ bool sr_store_has_space(const struct sr_store *store);
 /* The oldest data key that the store needs: the one that was active when it was created. */
 uint32_t sr_store_oldest_key(const struct sr_store *store);
 /* How many values it has sealed since it was opened. */
-uint64_t sr_store_sealed(const struct sr_store *store);
+uint64_t sr_store_encrypted_count(const struct sr_store *store);
 /* Set the size budget of the audit log, from the next flush on. 0: half of the size limit. */
 void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes);
 /* Whether the audit log was larger than its budget at the last flush. */
@@ -211,7 +211,7 @@ struct sr_store_metrics {
     struct sr_counter leases_expired;
     struct sr_counter found_ahead;     /* searches in LMDB that apply was spared */
     struct sr_counter passed_over;     /* skipped: no command in any version */
-    struct sr_counter unopened_values; /* no key opens them, though nobody erased it */
+    struct sr_counter subject_decrypt_failures; /* no key opens them, though nobody erased it */
     struct sr_counter flushed_entries;
     struct sr_counter scrub_bytes;
     struct sr_gauge scrub_percent;     /* of the pass that runs; 100: none does */

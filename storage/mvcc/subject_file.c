@@ -37,7 +37,7 @@
 
 static size_t frame_bytes(size_t piece_bytes)
 {
-    return (HEAD_BYTES + piece_bytes + SR_SEAL_TAG_BYTES + SECTOR_BYTES - 1) / SECTOR_BYTES *
+    return (HEAD_BYTES + piece_bytes + SR_AEAD_TAG_BYTES + SECTOR_BYTES - 1) / SECTOR_BYTES *
            SECTOR_BYTES;
 }
 
@@ -53,8 +53,8 @@ static int open_file(const struct sr_store *store, uint64_t number, int flags, i
 }
 
 /* Seal or open, in place, the @frame that lies at the end of @file. */
-static int convert(const struct sr_store *store, const struct sr_subject_file *file, uint8_t *frame,
-                   bool seals, struct sr_err *err)
+static int crypt_frame(const struct sr_store *store, const struct sr_subject_file *file, uint8_t *frame,
+                   bool encrypts, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t place[16];
@@ -65,15 +65,15 @@ static int convert(const struct sr_store *store, const struct sr_subject_file *f
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "an unknown data key") : status;
     }
-    struct sr_sealer *sealer = sr_sealer_new(key);
+    struct sr_aead *aead = sr_aead_new(key);
     sr_secret_wipe(key, sizeof(key));
     sr_put_u64(place, file->number);
     sr_put_u64(place + 8, file->bytes);
-    status = seals ? sr_seal(sealer, SR_DOMAIN_SUBJECT_FILE, 0, place, sizeof(place), piece, size,
+    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, place, sizeof(place), piece, size,
                              piece, err)
-                   : sr_unseal(sealer, SR_DOMAIN_SUBJECT_FILE, 0, place, sizeof(place), piece, size,
+                   : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, place, sizeof(place), piece, size,
                                piece, err);
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return status;
 }
 
@@ -84,12 +84,12 @@ int sr_subject_file_find(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr
 {
     uint8_t packed[META_BYTES];
     size_t size;
-    int status = sr_meta_sealed_size(decryptor->lmdb, txn, NAME, &size, err);
+    int status = sr_meta_plaintext_size(decryptor->lmdb, txn, NAME, &size, err);
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
     if (status == SR_OK) {
-        status = sr_meta_get_sealed(decryptor, txn, NAME, packed, sizeof(packed), err);
+        status = sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err);
     }
     if (status == SR_OK) {
         *ret = (struct sr_subject_file){.point = {sr_get_u32(packed), sr_get_u32(packed + 4)},
@@ -124,7 +124,7 @@ static int read_frame(struct sr_store *store, int fd, struct sr_subject_file *re
     }
     if (status == SR_OK) {
         sr_put_u32(frame.data, size); /* whatever the second read has brought */
-        status = convert(store, read, frame.data, false, err);
+        status = crypt_frame(store, read, frame.data, false, err);
     }
     if (status == SR_OK) {
         status = sr_subjects_unpack(store->subjects, read->point.epoch,
@@ -172,9 +172,9 @@ static int write_frame(struct sr_store *store, int fd, struct sr_subject_file *f
     int status = sr_subjects_pack(store->subjects, file->point, first, &frame, err);
     size_t size = frame.size - HEAD_BYTES;
     sr_put_u32(frame.data, (uint32_t)size);
-    (void)sr_buf_extend(&frame, SR_SEAL_TAG_BYTES);
+    (void)sr_buf_extend(&frame, SR_AEAD_TAG_BYTES);
     if (status == SR_OK) {
-        status = convert(store, file, frame.data, true, err);
+        status = crypt_frame(store, file, frame.data, true, err);
     }
     if (status == SR_OK) {
         size_t rest = frame_bytes(size) - frame.size;
@@ -250,7 +250,7 @@ int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjec
     sr_put_u64(packed + 8, ret->number);
     sr_put_u64(packed + 16, ret->bytes);
     status = sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err);
-    return status == SR_OK ? sr_meta_put_sealed(&store->lmdb, txn, NAME,
+    return status == SR_OK ? sr_meta_put_encrypted(&store->lmdb, txn, NAME,
                                                 (struct sr_bytes){packed, sizeof(packed)}, err)
                            : status;
 }

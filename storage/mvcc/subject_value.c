@@ -24,16 +24,16 @@ struct sr_subject_cipher *sr_view_cipher(struct sr_view *view)
     return view->cipher;
 }
 
-int sr_view_unseal(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
+int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
                    struct sr_err *err)
 {
-    int status = sr_subject_open(sr_view_cipher(view), key,
+    int status = sr_subject_decrypt(sr_view_cipher(view), key,
                                  (struct sr_bytes){value->data, value->size}, value->data, err);
     value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
     if (status != SR_KEY) {
         return status;
     }
-    sr_count(&view->store->metrics.unopened_values, 1);
+    sr_count(&view->store->metrics.subject_decrypt_failures, 1);
     return view == view->store->writer ? SR_NOT_FOUND : status;
 }
 
@@ -41,10 +41,10 @@ int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct 
                         struct sr_buf *value, struct sr_err *err)
 {
     int status = sr_view_value(view, key, version, value, err);
-    return status == SR_OK && version->sealed ? sr_view_unseal(view, key, value, err) : status;
+    return status == SR_OK && version->encrypted ? sr_view_decrypt(view, key, value, err) : status;
 }
 
-int sr_view_show_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+int sr_view_response_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                        struct sr_buf *value, struct sr_err *err)
 {
     struct sr_buf *shown = view->shown;
@@ -57,7 +57,7 @@ int sr_view_show_value(struct sr_view *view, struct sr_bytes key, const struct s
     }
     struct sr_subject subject =
         sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value->data, value->size});
-    status = sr_view_unseal(view, key, value, err);
+    status = sr_view_decrypt(view, key, value, err);
     if (status == SR_OK && (shown->size == 0 || memcmp(shown->data + shown->size - sizeof(subject),
                                                        &subject, sizeof(subject)) != 0)) {
         sr_buf_append(shown, &subject, sizeof(subject));
@@ -85,7 +85,7 @@ int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
                          const struct sr_version *version, int64_t revision, struct sr_work *work,
                          struct sr_err *err)
 {
-    if (!version->sealed || revision >= view->state.revision || !may_be_erased(view, key)) {
+    if (!version->encrypted || revision >= view->state.revision || !may_be_erased(view, key)) {
         return SR_OK; /* an erasure deletes what is live */
     }
     sr_work_spend_value(work, version);

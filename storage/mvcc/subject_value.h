@@ -18,13 +18,13 @@ struct sr_subject_cipher *sr_view_cipher(struct sr_view *view);
 /* Open the sealed value of @key that fills @value, in place. SR_NOT_FOUND, without @err: it was
  * erased. SR_KEY: nothing opens it. Only a faulty member writes such a value, so it does not fail
  * the store, and apply takes it for an erased one. After both, @value is empty. */
-int sr_view_unseal(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
+int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
                    struct sr_err *err);
 /* Read the value of @version into the empty @value, and open it if it is sealed. */
 int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                         struct sr_buf *value, struct sr_err *err);
 /* The same for a sealed value that goes into an answer: the view notes whose it is. */
-int sr_view_show_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+int sr_view_response_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                        struct sr_buf *value, struct sr_err *err);
 /* SR_NOT_FOUND, without @err: @version, which was live at @revision, has been erased since. Its
  * value is read, and spent from @work, only if its subject was ever erased. */

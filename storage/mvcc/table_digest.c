@@ -32,8 +32,8 @@ static uint64_t hash_meta_row(const struct sr_table_digests *digests, MDB_val ke
     if (sr_bytes_equal((struct sr_bytes){key.mv_data, key.mv_size}, sr_bytes_of("state"))) {
         return 0;
     }
-    uint8_t both[8 + SR_SEAL_TAG_BYTES] = {0};
-    size_t size = value.mv_size < SR_SEAL_TAG_BYTES ? value.mv_size : SR_SEAL_TAG_BYTES;
+    uint8_t both[8 + SR_AEAD_TAG_BYTES] = {0};
+    size_t size = value.mv_size < SR_AEAD_TAG_BYTES ? value.mv_size : SR_AEAD_TAG_BYTES;
     sr_put_u64(both, hash_bytes(digests, key.mv_data, key.mv_size));
     memcpy(both + 8, (const uint8_t *)value.mv_data + value.mv_size - size, size);
     return hash_bytes(digests, both, sizeof(both));

@@ -255,13 +255,13 @@ int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revisi
                    struct sr_version *ret_version)
 {
     struct sr_version version;
-    MDB_val sealed;
+    MDB_val encrypted;
     int status;
 
     sr_lmdb_enter(&view->store->lmdb);
     sr_idx_key_set_revision(name, revision);
     MDB_val found = sr_idx_key_val(name);
-    int code = sr_index_lookup_seek(view, view->idx, &found, &sealed, &version, &status);
+    int code = sr_index_lookup_seek(view, view->idx, &found, &encrypted, &version, &status);
     if (status != SR_OK) {
         return status;
     }
@@ -287,7 +287,7 @@ static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revisi
     if (key.size > SR_KEY_BYTES_MAX) {
         return SR_NOT_FOUND;
     }
-    name.encrypted_name_size = sr_key_encode(store->lmdb.codec, key.data, key.size, name.bytes);
+    name.encrypted_name_size = sr_name_encrypt(store->lmdb.codec, key.data, key.size, name.bytes);
     return view == store->writer && revision == INT64_MAX
                ? sr_writer_search(store, &name, ret_version)
                : sr_view_search(view, &name, revision, ret_version);
@@ -344,7 +344,7 @@ int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_ver
     sr_check(view->broken == SR_OK && key.size <= SR_KEY_BYTES_MAX);
     sr_lmdb_enter(&view->store->lmdb);
     encrypted_name_size =
-        sr_key_encode(view->store->lmdb.codec, key.data, key.size, encrypted_name);
+        sr_name_encrypt(view->store->lmdb.codec, key.data, key.size, encrypted_name);
     status = sr_record_read(&view->decryptor, view->log,
                             (struct sr_bytes){encrypted_name, encrypted_name_size}, version,
                             &view->scratch, value, &view->err);

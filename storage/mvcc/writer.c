@@ -62,7 +62,7 @@ void sr_writer_look_up(struct sr_store *store, struct sr_bytes key)
         sr_memtables_get(view->tables, SR_TABLES, key, INT64_MAX) != NULL) {
         return;
     }
-    name.encrypted_name_size = sr_key_encode(store->lmdb.codec, key.data, key.size, name.bytes);
+    name.encrypted_name_size = sr_name_encrypt(store->lmdb.codec, key.data, key.size, name.bytes);
     int status = sr_view_search(view, &name, INT64_MAX, &version);
     if (status != SR_OK && status != SR_NOT_FOUND) {
         return; /* apply will meet it */

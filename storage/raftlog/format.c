@@ -13,7 +13,7 @@
 #define VERSION         1
 #define KEY_CHECK_BYTES 8
 #define SALT_AT         (SR_RAFTLOG_PREAMBLE_BYTES - SR_SALT_BYTES)
-#define MAC_AT          (SR_RAFTLOG_FRAME_HEADER - SR_SEAL_TAG_BYTES)
+#define MAC_AT          (SR_RAFTLOG_FRAME_HEADER - SR_AEAD_TAG_BYTES)
 #define PLACE_BYTES     16
 #define END_MARK        UINT32_C(0x53524e44)
 #define END_MARK_BYTES  4
@@ -35,21 +35,21 @@ static int key_check(const struct sr_raftlog_identity *identity, uint32_t dek_id
     return status;
 }
 
-static int epoch_sealer(const struct sr_raftlog_identity *identity, uint32_t dek_id,
-                        const uint8_t *salt, struct sr_sealer **ret, struct sr_err *err)
+static int epoch_aead(const struct sr_raftlog_identity *identity, uint32_t dek_id,
+                        const uint8_t *salt, struct sr_aead **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     int status = sr_keyring_derive(identity->keyring, dek_id, "strongroom log", salt, SR_SALT_BYTES,
                                    key, err);
     if (status == SR_OK) {
-        *ret = sr_sealer_new(key);
+        *ret = sr_aead_new(key);
     }
     sr_secret_wipe(key, sizeof(key));
     return status;
 }
 
 int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char *magic,
-                         uint8_t out[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_sealer **ret,
+                         uint8_t out[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_aead **ret,
                          struct sr_err *err)
 {
     uint32_t dek_id = sr_keyring_active_id(identity->keyring);
@@ -65,7 +65,7 @@ int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char 
         return status;
     }
     sr_random_bytes(out + SALT_AT, SR_SALT_BYTES);
-    return epoch_sealer(identity, dek_id, out + SALT_AT, ret, err);
+    return epoch_aead(identity, dek_id, out + SALT_AT, ret, err);
 }
 
 uint32_t sr_raftlog_epoch_key(const uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES])
@@ -74,7 +74,7 @@ uint32_t sr_raftlog_epoch_key(const uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES])
 }
 
 int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char *magic,
-                          const uint8_t in[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_sealer **ret,
+                          const uint8_t in[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_aead **ret,
                           struct sr_err *err)
 {
     uint32_t version = sr_get_u32(in + 8);
@@ -107,15 +107,15 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
         return sr_err_set(err, SR_KEY, "sealed under another data key %u than the keyring's",
                           dek_id);
     }
-    return epoch_sealer(identity, dek_id, in + SALT_AT, ret, err);
+    return epoch_aead(identity, dek_id, in + SALT_AT, ret, err);
 }
 
 /* ---- Segment headers ---- */
 
-#define SEGMENT_TAG_AT (SR_RAFTLOG_SECTOR - SR_SEAL_TAG_BYTES)
+#define SEGMENT_TAG_AT (SR_RAFTLOG_SECTOR - SR_AEAD_TAG_BYTES)
 
-int sr_raftlog_segment_header_seal(struct sr_raftlog_segment_header *header,
-                                   struct sr_sealer *sealer, uint8_t out[SR_RAFTLOG_SECTOR],
+int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
+                                   struct sr_aead *aead, uint8_t out[SR_RAFTLOG_SECTOR],
                                    struct sr_err *err)
 {
     uint8_t *at = out + SR_RAFTLOG_PREAMBLE_BYTES;
@@ -125,31 +125,31 @@ int sr_raftlog_segment_header_seal(struct sr_raftlog_segment_header *header,
     sr_put_u64(at + 8, header->next_index);
     sr_put_u64(at + 16, header->size);
     sr_put_u64(at + 24, header->before_end);
-    memcpy(at + 32, header->before_tag, SR_SEAL_TAG_BYTES);
-    uint64_t counter = sr_sealer_next(sealer);
+    memcpy(at + 32, header->before_tag, SR_AEAD_TAG_BYTES);
+    uint64_t counter = sr_aead_next_counter(aead);
     sr_check(counter == 0); /* opening relies on it */
-    int status = sr_seal(sealer, SR_DOMAIN_FRAME, counter, out, SEGMENT_TAG_AT, "", 0,
+    int status = sr_aead_encrypt(aead, SR_DOMAIN_FRAME, counter, out, SEGMENT_TAG_AT, "", 0,
                          out + SEGMENT_TAG_AT, err);
-    memcpy(header->tag, out + SEGMENT_TAG_AT, SR_SEAL_TAG_BYTES);
+    memcpy(header->tag, out + SEGMENT_TAG_AT, SR_AEAD_TAG_BYTES);
     return status;
 }
 
-int sr_raftlog_segment_header_open(const struct sr_raftlog_identity *identity,
+int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity,
                                    const uint8_t in[SR_RAFTLOG_SECTOR],
                                    struct sr_raftlog_segment_header *ret,
-                                   struct sr_sealer **ret_sealer, struct sr_err *err)
+                                   struct sr_aead **ret_aead, struct sr_err *err)
 {
     const uint8_t *at = in + SR_RAFTLOG_PREAMBLE_BYTES;
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
     uint8_t none;
 
-    int status = sr_raftlog_epoch_open(identity, SR_RAFTLOG_MAGIC_SEGMENT, in, &sealer, err);
+    int status = sr_raftlog_epoch_open(identity, SR_RAFTLOG_MAGIC_SEGMENT, in, &aead, err);
     if (status == SR_OK) {
-        status = sr_unseal(sealer, SR_DOMAIN_FRAME, 0, in, SEGMENT_TAG_AT, in + SEGMENT_TAG_AT, 0,
+        status = sr_aead_decrypt(aead, SR_DOMAIN_FRAME, 0, in, SEGMENT_TAG_AT, in + SEGMENT_TAG_AT, 0,
                            &none, err);
     }
     if (status != SR_OK) {
-        sr_sealer_free(sealer);
+        sr_aead_free(aead);
         sr_err_prefix(err, "header");
         return status;
     }
@@ -158,9 +158,9 @@ int sr_raftlog_segment_header_open(const struct sr_raftlog_identity *identity,
     ret->next_index = sr_get_u64(at + 8);
     ret->size = sr_get_u64(at + 16);
     ret->before_end = sr_get_u64(at + 24);
-    memcpy(ret->before_tag, at + 32, SR_SEAL_TAG_BYTES);
-    memcpy(ret->tag, in + SEGMENT_TAG_AT, SR_SEAL_TAG_BYTES);
-    *ret_sealer = sealer;
+    memcpy(ret->before_tag, at + 32, SR_AEAD_TAG_BYTES);
+    memcpy(ret->tag, in + SEGMENT_TAG_AT, SR_AEAD_TAG_BYTES);
+    *ret_aead = aead;
     return SR_OK;
 }
 
@@ -168,14 +168,14 @@ int sr_raftlog_segment_header_open(const struct sr_raftlog_identity *identity,
 
 size_t sr_raftlog_frame_bytes(size_t body)
 {
-    size_t bytes = SR_RAFTLOG_FRAME_HEADER + body + SR_SEAL_TAG_BYTES + END_MARK_BYTES;
+    size_t bytes = SR_RAFTLOG_FRAME_HEADER + body + SR_AEAD_TAG_BYTES + END_MARK_BYTES;
     return (bytes + SR_RAFTLOG_SECTOR - 1) / SR_RAFTLOG_SECTOR * SR_RAFTLOG_SECTOR;
 }
 
 size_t sr_raftlog_body_bytes(size_t entries)
 {
     return sr_raftlog_frame_bytes(sr_padded_size(entries)) - SR_RAFTLOG_FRAME_HEADER -
-           SR_SEAL_TAG_BYTES - END_MARK_BYTES;
+           SR_AEAD_TAG_BYTES - END_MARK_BYTES;
 }
 
 /* Build the additional authenticated data: @size bytes of the header, and its place. */
@@ -188,23 +188,23 @@ static size_t frame_aad(const uint8_t *header, size_t size, struct sr_raftlog_pl
     return size + PLACE_BYTES;
 }
 
-int sr_raftlog_frame_seal(struct sr_sealer *sealer, struct sr_raftlog_place place,
+int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_place place,
                           struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
-                          uint8_t ret_tag[SR_SEAL_TAG_BYTES], struct sr_err *err)
+                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
 {
     uint8_t aad[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES];
     size_t total = sr_raftlog_frame_bytes(frame->body);
-    uint8_t *sealed = out + SR_RAFTLOG_FRAME_HEADER;
+    uint8_t *ciphertext = out + SR_RAFTLOG_FRAME_HEADER;
     uint64_t body_counter;
 
     sr_check(entries.size <= frame->body);
-    memset(sealed + entries.size, 0, frame->body - entries.size);
+    memset(ciphertext + entries.size, 0, frame->body - entries.size);
     if (entries.size > 0) {
-        memcpy(sealed, entries.data, entries.size);
+        memcpy(ciphertext, entries.data, entries.size);
     }
-    sr_sealer_randomize(sealer);
-    frame->counter = sr_sealer_next(sealer);
-    body_counter = sr_sealer_next(sealer);
+    sr_aead_randomize(aead);
+    frame->counter = sr_aead_next_counter(aead);
+    body_counter = sr_aead_next_counter(aead);
     sr_check(body_counter == frame->counter + 1);
     sr_put_u32(out, SR_RAFTLOG_FRAME_MAGIC);
     sr_put_u32(out + 4, 0); /* flags: none yet */
@@ -213,27 +213,27 @@ int sr_raftlog_frame_seal(struct sr_sealer *sealer, struct sr_raftlog_place plac
     sr_put_u64(out + 16, frame->first_index);
     sr_put_u64(out + 24, frame->truncate_from);
     sr_put_u64(out + 32, frame->counter);
-    memcpy(out + 40, frame->before, SR_SEAL_TAG_BYTES);
+    memcpy(out + 40, frame->before, SR_AEAD_TAG_BYTES);
     size_t size = frame_aad(out, MAC_AT, place, aad);
     int status =
-        sr_seal(sealer, SR_DOMAIN_FRAME, frame->counter, aad, size, "", 0, out + MAC_AT, err);
+        sr_aead_encrypt(aead, SR_DOMAIN_FRAME, frame->counter, aad, size, "", 0, out + MAC_AT, err);
     if (status != SR_OK) {
         return status;
     }
     size = frame_aad(out, SR_RAFTLOG_FRAME_HEADER, place, aad);
     status =
-        sr_seal(sealer, SR_DOMAIN_FRAME, body_counter, aad, size, sealed, frame->body, sealed, err);
+        sr_aead_encrypt(aead, SR_DOMAIN_FRAME, body_counter, aad, size, ciphertext, frame->body, ciphertext, err);
     if (status != SR_OK) {
         return status;
     }
-    size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_SEAL_TAG_BYTES;
+    size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_AEAD_TAG_BYTES;
     memset(out + used, 0, total - used);
     sr_put_u32(out + total - END_MARK_BYTES, END_MARK);
-    memcpy(ret_tag, sealed + frame->body, SR_SEAL_TAG_BYTES);
+    memcpy(ret_tag, ciphertext + frame->body, SR_AEAD_TAG_BYTES);
     return SR_OK;
 }
 
-int sr_raftlog_frame_header_open(struct sr_sealer *sealer, struct sr_raftlog_place place,
+int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
                                  const uint8_t *in, struct sr_raftlog_frame *ret,
                                  struct sr_err *err)
 {
@@ -245,7 +245,7 @@ int sr_raftlog_frame_header_open(struct sr_sealer *sealer, struct sr_raftlog_pla
         return sr_err_set(err, SR_CORRUPT, "no frame begins here");
     }
     size_t size = frame_aad(in, MAC_AT, place, aad);
-    int status = sr_unseal(sealer, SR_DOMAIN_FRAME, counter, aad, size, in + MAC_AT, 0, &none, err);
+    int status = sr_aead_decrypt(aead, SR_DOMAIN_FRAME, counter, aad, size, in + MAC_AT, 0, &none, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "frame header");
         return status;
@@ -259,27 +259,27 @@ int sr_raftlog_frame_header_open(struct sr_sealer *sealer, struct sr_raftlog_pla
     ret->first_index = sr_get_u64(in + 16);
     ret->truncate_from = sr_get_u64(in + 24);
     ret->counter = counter;
-    memcpy(ret->before, in + 40, SR_SEAL_TAG_BYTES);
+    memcpy(ret->before, in + 40, SR_AEAD_TAG_BYTES);
     return SR_OK;
 }
 
-int sr_raftlog_frame_open(struct sr_sealer *sealer, struct sr_raftlog_place place,
+int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
                           const struct sr_raftlog_frame *frame, uint8_t *bytes,
-                          uint8_t ret_tag[SR_SEAL_TAG_BYTES], struct sr_err *err)
+                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
 {
     uint8_t aad[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES];
-    uint8_t *sealed = bytes + SR_RAFTLOG_FRAME_HEADER;
+    uint8_t *ciphertext = bytes + SR_RAFTLOG_FRAME_HEADER;
     size_t total = sr_raftlog_frame_bytes(frame->body);
-    size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_SEAL_TAG_BYTES;
+    size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_AEAD_TAG_BYTES;
 
     if (!sr_raftlog_is_zero(bytes + used, total - END_MARK_BYTES - used) ||
         sr_get_u32(bytes + total - END_MARK_BYTES) != END_MARK) {
         return sr_err_set(err, SR_CORRUPT, "the end of the frame is damaged");
     }
-    memcpy(ret_tag, sealed + frame->body, SR_SEAL_TAG_BYTES);
+    memcpy(ret_tag, ciphertext + frame->body, SR_AEAD_TAG_BYTES);
     size_t size = frame_aad(bytes, SR_RAFTLOG_FRAME_HEADER, place, aad);
-    return sr_unseal(sealer, SR_DOMAIN_FRAME, frame->counter + 1, aad, size, sealed, frame->body,
-                     sealed, err);
+    return sr_aead_decrypt(aead, SR_DOMAIN_FRAME, frame->counter + 1, aad, size, ciphertext, frame->body,
+                     ciphertext, err);
 }
 
 struct sr_raftlog_entry sr_raftlog_entry_read(struct sr_reader *reader)

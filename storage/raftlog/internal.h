@@ -57,13 +57,13 @@ struct sr_raftlog_identity {
 
 /* Start an epoch: draw a salt, write the preamble to @out, and return the epoch's sealer. */
 int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char *magic,
-                         uint8_t out[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_sealer **ret,
+                         uint8_t out[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_aead **ret,
                          struct sr_err *err);
 /* The id of the data key that @preamble names. */
 uint32_t sr_raftlog_epoch_key(const uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES]);
 /* The sealer for a preamble that was read from disk. SR_CORRUPT, SR_FORMAT, SR_KEY. */
 int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char *magic,
-                          const uint8_t in[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_sealer **ret,
+                          const uint8_t in[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_aead **ret,
                           struct sr_err *err);
 
 struct sr_raftlog_segment_header {
@@ -72,17 +72,17 @@ struct sr_raftlog_segment_header {
     uint64_t next_index;
     uint64_t size; /* of the file */
     uint64_t before_end;
-    uint8_t before_tag[SR_SEAL_TAG_BYTES];
-    uint8_t tag[SR_SEAL_TAG_BYTES]; /* filled by seal and open */
+    uint8_t before_tag[SR_AEAD_TAG_BYTES];
+    uint8_t tag[SR_AEAD_TAG_BYTES]; /* filled by seal and open */
 };
 
-int sr_raftlog_segment_header_seal(struct sr_raftlog_segment_header *header,
-                                   struct sr_sealer *sealer, uint8_t out[SR_RAFTLOG_SECTOR],
+int sr_raftlog_segment_header_encrypt(struct sr_raftlog_segment_header *header,
+                                   struct sr_aead *aead, uint8_t out[SR_RAFTLOG_SECTOR],
                                    struct sr_err *err);
-int sr_raftlog_segment_header_open(const struct sr_raftlog_identity *identity,
+int sr_raftlog_segment_header_decrypt(const struct sr_raftlog_identity *identity,
                                    const uint8_t in[SR_RAFTLOG_SECTOR],
                                    struct sr_raftlog_segment_header *ret,
-                                   struct sr_sealer **ret_sealer, struct sr_err *err);
+                                   struct sr_aead **ret_aead, struct sr_err *err);
 
 struct sr_raftlog_frame {
     uint32_t body;  /* bytes */
@@ -90,7 +90,7 @@ struct sr_raftlog_frame {
     uint64_t first_index;
     uint64_t truncate_from; /* 0: nothing is void */
     uint64_t counter;
-    uint8_t before[SR_SEAL_TAG_BYTES];
+    uint8_t before[SR_AEAD_TAG_BYTES];
 };
 
 /* Where a frame is. The frame's authentication covers this. */
@@ -105,18 +105,18 @@ size_t sr_raftlog_frame_bytes(size_t body);
 size_t sr_raftlog_body_bytes(size_t entries);
 /* Pad @entries to frame->body bytes and encrypt them to @out, which takes sr_raftlog_frame_bytes.
  * Uses two counter values. @ret_tag gets the new chain value. */
-int sr_raftlog_frame_seal(struct sr_sealer *sealer, struct sr_raftlog_place place,
+int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_place place,
                           struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
-                          uint8_t ret_tag[SR_SEAL_TAG_BYTES], struct sr_err *err);
+                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
 /* Check only the header, which is in the first sector of a frame. */
-int sr_raftlog_frame_header_open(struct sr_sealer *sealer, struct sr_raftlog_place place,
+int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
                                  const uint8_t *in, struct sr_raftlog_frame *ret,
                                  struct sr_err *err);
 /* Check and decrypt the rest of a frame in place. The body then starts at
  * SR_RAFTLOG_FRAME_HEADER. */
-int sr_raftlog_frame_open(struct sr_sealer *sealer, struct sr_raftlog_place place,
+int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
                           const struct sr_raftlog_frame *frame, uint8_t *bytes,
-                          uint8_t ret_tag[SR_SEAL_TAG_BYTES], struct sr_err *err);
+                          uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
 /* Read the next entry of a body. At the end of the body it marks the reader as failed. */
 struct sr_raftlog_entry sr_raftlog_entry_read(struct sr_reader *reader);
 
@@ -189,8 +189,8 @@ struct sr_raftlog_writer {
     uint64_t end; /* where the next frame goes */
     uint32_t dek_id;
     int fd;
-    struct sr_sealer *sealer;
-    uint8_t tag[SR_SEAL_TAG_BYTES]; /* chain value */
+    struct sr_aead *aead;
+    uint8_t tag[SR_AEAD_TAG_BYTES]; /* chain value */
 };
 
 /* Entries and a truncation that wait for the next sync. */
@@ -209,7 +209,7 @@ struct sr_raftlog_reader {
     pthread_mutex_t mutex;
     int fd;
     uint64_t number; /* segment that fd and sealer belong to; 0: none */
-    struct sr_sealer *sealer;
+    struct sr_aead *aead;
     uint64_t offset; /* where the frame in bytes is; 0: none */
     struct sr_raftlog_frame frame;
     struct sr_buf bytes;
@@ -248,7 +248,7 @@ struct sr_raftlog {
     int vote_fd;
     struct sr_raftlog_vote vote;
     uint8_t vote_preamble[SR_RAFTLOG_PREAMBLE_BYTES];
-    struct sr_sealer *vote_sealer;
+    struct sr_aead *vote_aead;
 
     pthread_mutex_t prepare_mutex;
     atomic_uint_fast64_t prepared_number; /* 0: none */
@@ -317,7 +317,7 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err);
 /* Check that the file named "vote" is the open one, and has at least @sequence. */
 int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_err *err);
 /* Write both slots under the active data key. */
-int sr_raftlog_vote_reseal(struct sr_raftlog *log, struct sr_err *err);
+int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err);
 
 /* ---- Recovery: storage/raftlog/scan.c, storage/raftlog/open.c ---- */
 
@@ -327,7 +327,7 @@ struct sr_raftlog_scan {
     uint64_t size;    /* of the file */
     uint64_t end;     /* after the last good frame */
     uint64_t dropped; /* bytes of an incomplete frame after it */
-    uint8_t tag[SR_SEAL_TAG_BYTES];
+    uint8_t tag[SR_AEAD_TAG_BYTES];
     uint64_t term_max; /* of all entries */
 };
 

@@ -23,17 +23,17 @@
 static int pack(struct sr_raftlog *log, const void *data, size_t size, struct sr_buf *ret_file,
                 struct sr_err *err)
 {
-    struct sr_sealer *sealer = NULL;
-    uint8_t *file = sr_buf_extend(ret_file, HEADER_BYTES + size + SR_SEAL_TAG_BYTES);
+    struct sr_aead *aead = NULL;
+    uint8_t *file = sr_buf_extend(ret_file, HEADER_BYTES + size + SR_AEAD_TAG_BYTES);
     int status =
-        sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file, &sealer, err);
+        sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file, &aead, err);
     if (status != SR_OK) {
         return status;
     }
     sr_put_u64(file + SR_RAFTLOG_PREAMBLE_BYTES, size);
-    status = sr_seal(sealer, SR_DOMAIN_MANIFEST, sr_sealer_next(sealer), file, HEADER_BYTES, data,
+    status = sr_aead_encrypt(aead, SR_DOMAIN_MANIFEST, sr_aead_next_counter(aead), file, HEADER_BYTES, data,
                      size, file + HEADER_BYTES, err);
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return status;
 }
 
@@ -92,8 +92,8 @@ static int read_file(struct sr_raftlog *log, struct sr_buf *ret_file, struct sr_
     int status = SR_OK;
     if (fstat(fd, &stat) != 0) {
         status = sr_err_errno(err, SR_IO, errno, NAME);
-    } else if (stat.st_size < (off_t)(HEADER_BYTES + SR_SEAL_TAG_BYTES) ||
-               stat.st_size > (off_t)(HEADER_BYTES + DATA_BYTES_MAX + SR_SEAL_TAG_BYTES)) {
+    } else if (stat.st_size < (off_t)(HEADER_BYTES + SR_AEAD_TAG_BYTES) ||
+               stat.st_size > (off_t)(HEADER_BYTES + DATA_BYTES_MAX + SR_AEAD_TAG_BYTES)) {
         status = sr_err_set(err, SR_CORRUPT, NAME ": %lld bytes", (long long)stat.st_size);
     } else {
         size_t size = (size_t)stat.st_size;
@@ -111,7 +111,7 @@ static int read_file(struct sr_raftlog *log, struct sr_buf *ret_file, struct sr_
 int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, struct sr_err *err)
 {
     struct sr_buf file = {0};
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
     size_t size;
 
     int status = read_file(log, &file, err);
@@ -120,17 +120,17 @@ int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, str
     }
     sr_check(file.data != NULL);
     status =
-        sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file.data, &sealer, err);
+        sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file.data, &aead, err);
     if (status != SR_OK) {
         sr_err_prefix(err, NAME);
         goto out;
     }
-    size = file.size - HEADER_BYTES - SR_SEAL_TAG_BYTES;
+    size = file.size - HEADER_BYTES - SR_AEAD_TAG_BYTES;
     if (sr_get_u64(file.data + SR_RAFTLOG_PREAMBLE_BYTES) != size) {
         status = sr_err_set(err, SR_CORRUPT, NAME ": cut to %zu bytes", file.size);
         goto out;
     }
-    status = sr_unseal(sealer, SR_DOMAIN_MANIFEST, 0, file.data, HEADER_BYTES,
+    status = sr_aead_decrypt(aead, SR_DOMAIN_MANIFEST, 0, file.data, HEADER_BYTES,
                        file.data + HEADER_BYTES, size, file.data + HEADER_BYTES, err);
     if (status != SR_OK) {
         sr_err_prefix(err, NAME);
@@ -139,12 +139,12 @@ int sr_raftlog_get_metadata(struct sr_raftlog *log, struct sr_buf *ret_data, str
     sr_buf_clear(ret_data);
     sr_buf_append(ret_data, file.data + HEADER_BYTES, size);
 out:
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     sr_buf_close(&file);
     return status;
 }
 
-static int reseal_metadata(struct sr_raftlog *log, struct sr_err *err)
+static int reencrypt_metadata(struct sr_raftlog *log, struct sr_err *err)
 {
     struct sr_buf data = {0};
     struct sr_buf file = {0};
@@ -162,7 +162,7 @@ static int reseal_metadata(struct sr_raftlog *log, struct sr_err *err)
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-uint64_t sr_raftlog_last_of_former_keys(struct sr_raftlog *log)
+uint64_t sr_raftlog_last_retired_key_index(struct sr_raftlog *log)
 {
     uint32_t active = sr_keyring_active_id(log->identity.keyring);
     uint64_t last = 0;
@@ -178,7 +178,7 @@ uint64_t sr_raftlog_last_of_former_keys(struct sr_raftlog *log)
     return last;
 }
 
-int sr_raftlog_reseal(struct sr_raftlog *log, struct sr_err *err)
+int sr_raftlog_reencrypt(struct sr_raftlog *log, struct sr_err *err)
 {
     sr_raftlog_lock(&log->index_mutex);
     uint32_t oldest = sr_raftlog_epoch_key(log->index.segments[0].preamble);
@@ -187,6 +187,6 @@ int sr_raftlog_reseal(struct sr_raftlog *log, struct sr_err *err)
         return SR_AGAIN;
     }
     int status = sr_raftlog_usable(log, err);
-    status = status == SR_OK ? sr_raftlog_vote_reseal(log, err) : status;
-    return status == SR_OK ? reseal_metadata(log, err) : status;
+    status = status == SR_OK ? sr_raftlog_vote_reencrypt(log, err) : status;
+    return status == SR_OK ? reencrypt_metadata(log, err) : status;
 }

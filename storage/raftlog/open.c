@@ -340,8 +340,8 @@ void sr_raftlog_close(struct sr_raftlog *log)
     if (log == NULL) {
         return;
     }
-    sr_sealer_free(log->writer.sealer);
-    sr_sealer_free(log->vote_sealer);
+    sr_aead_free(log->writer.aead);
+    sr_aead_free(log->vote_aead);
     sr_raftlog_reader_close(&log->reader);
     sr_raftlog_index_close(&log->index);
     sr_buf_close(&log->pending.body);

@@ -116,7 +116,7 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
 {
     struct sr_raftlog_writer *writer = &log->writer;
     size_t bytes = sr_raftlog_frame_bytes(frame->body);
-    uint8_t tag[SR_SEAL_TAG_BYTES];
+    uint8_t tag[SR_AEAD_TAG_BYTES];
     int status = SR_OK;
 
     if (bytes > writer->size - writer->end || sr_raftlog_segment_ends_early(log)) {
@@ -127,13 +127,13 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
     }
     sr_check(writer->end % SR_RAFTLOG_SECTOR == 0 && bytes <= writer->size - writer->end);
     struct sr_raftlog_place place = {.number = writer->number, .offset = writer->end};
-    uint8_t *sealed = sr_raftlog_aligned(&log->frame, bytes);
+    uint8_t *ciphertext = sr_raftlog_aligned(&log->frame, bytes);
     memcpy(frame->before, writer->tag, sizeof(frame->before));
-    status = sr_raftlog_frame_seal(writer->sealer, place, frame, entries, sealed, tag, err);
+    status = sr_raftlog_frame_encrypt(writer->aead, place, frame, entries, ciphertext, tag, err);
     if (status != SR_OK) {
         return status;
     }
-    status = sr_raftlog_write_file(log, writer->fd, sealed, bytes, writer->end, "frame", err);
+    status = sr_raftlog_write_file(log, writer->fd, ciphertext, bytes, writer->end, "frame", err);
     if (status == SR_NO_SPACE) {
         return undo_write(log, bytes, err);
     }

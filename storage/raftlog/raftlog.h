@@ -167,10 +167,10 @@ uint64_t sr_raftlog_cut(struct sr_raftlog *log, uint64_t index);
 /* Seal vote and manifest under the keyring's active data key. New frames take it by themselves.
  * SR_OK: no file of the log needs another key any more. SR_AGAIN, without @err: a segment does, and
  * must be released first. Any thread that may block. */
-int sr_raftlog_reseal(struct sr_raftlog *log, struct sr_err *err);
+int sr_raftlog_reencrypt(struct sr_raftlog *log, struct sr_err *err);
 /* Up to where the log must be released for that; 0: no entry is in the way. Does not block. Any
  * thread. */
-uint64_t sr_raftlog_last_of_former_keys(struct sr_raftlog *log);
+uint64_t sr_raftlog_last_retired_key_index(struct sr_raftlog *log);
 /* Drop the whole log and continue after @index. For an installed snapshot, which replaces the
  * log. */
 int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err);

@@ -41,8 +41,8 @@ static bool locate(struct sr_raftlog *log, uint64_t entry, struct where *ret)
 
 static void forget_segment(struct sr_raftlog_reader *reader)
 {
-    sr_sealer_free(reader->sealer);
-    reader->sealer = NULL;
+    sr_aead_free(reader->aead);
+    reader->aead = NULL;
     if (reader->fd >= 0) {
         close(reader->fd);
     }
@@ -66,7 +66,7 @@ static int open_segment(struct sr_raftlog *log, const struct where *where, struc
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "open %s", name);
     }
     int status = sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_SEGMENT, where->preamble,
-                                       &reader->sealer, err);
+                                       &reader->aead, err);
     if (status == SR_OK) {
         reader->number = where->number;
     } else {
@@ -89,7 +89,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
 {
     struct sr_raftlog_reader *reader = &log->reader;
     struct sr_raftlog_place place = {.number = reader->number, .offset = offset};
-    uint8_t tag[SR_SEAL_TAG_BYTES];
+    uint8_t tag[SR_AEAD_TAG_BYTES];
 
     if (reader->offset == offset) {
         return SR_OK;
@@ -102,7 +102,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
     uint8_t *bytes = sr_buf_extend(&reader->bytes, SR_RAFTLOG_SECTOR);
     int status = read_exactly(reader->fd, bytes, SR_RAFTLOG_SECTOR, offset, err);
     if (status == SR_OK) {
-        status = sr_raftlog_frame_header_open(reader->sealer, place, bytes, &reader->frame, err);
+        status = sr_raftlog_frame_header_decrypt(reader->aead, place, bytes, &reader->frame, err);
     }
     if (status != SR_OK) {
         return status;
@@ -114,7 +114,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
                               offset + SR_RAFTLOG_SECTOR, err);
     }
     if (status == SR_OK) {
-        status = sr_raftlog_frame_open(reader->sealer, place, &reader->frame, reader->bytes.data,
+        status = sr_raftlog_frame_decrypt(reader->aead, place, &reader->frame, reader->bytes.data,
                                        tag, err);
     }
     if (status == SR_OK) {

@@ -28,7 +28,7 @@ struct scan {
     uint8_t *bytes;
     uint64_t size;
     uint64_t file_size;
-    struct sr_sealer *sealer;
+    struct sr_aead *aead;
 };
 
 /* Read the file of segment @number, up to @limit bytes (0: all). */
@@ -76,17 +76,17 @@ out:
 
 static void unload(struct scan *scan)
 {
-    sr_sealer_free(scan->sealer);
+    sr_aead_free(scan->aead);
     sr_free(scan->bytes);
 }
 
-static int open_header(struct scan *scan, struct sr_raftlog_segment_header *ret, struct sr_err *err)
+static int decrypt_header(struct scan *scan, struct sr_raftlog_segment_header *ret, struct sr_err *err)
 {
     if (scan->size < SR_RAFTLOG_SECTOR) {
         return sr_err_set(err, SR_CORRUPT, "cut to %llu bytes", (unsigned long long)scan->size);
     }
     int status =
-        sr_raftlog_segment_header_open(&scan->log->identity, scan->bytes, ret, &scan->sealer, err);
+        sr_raftlog_segment_header_decrypt(&scan->log->identity, scan->bytes, ret, &scan->aead, err);
     if (status == SR_OK && ret->number != scan->number) {
         status = sr_err_set(err, SR_CORRUPT, "it is segment %llu under another name",
                             (unsigned long long)ret->number);
@@ -123,7 +123,7 @@ static bool header_never_written(const struct scan *scan, uint64_t offset)
     for (uint64_t at = offset + SR_RAFTLOG_SECTOR; at + SR_RAFTLOG_SECTOR <= scan->size;
          at += SR_RAFTLOG_SECTOR) {
         if (sr_get_u32(scan->bytes + at) == SR_RAFTLOG_FRAME_MAGIC &&
-            sr_raftlog_frame_header_open(scan->sealer, place_of(scan, at), scan->bytes + at, &frame,
+            sr_raftlog_frame_header_decrypt(scan->aead, place_of(scan, at), scan->bytes + at, &frame,
                                          NULL) == SR_OK) {
             return false;
         }
@@ -186,7 +186,7 @@ static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
 {
     uint8_t *bytes = scan->bytes + found->end;
     uint64_t total = sr_raftlog_frame_bytes(frame->body);
-    uint8_t tag[SR_SEAL_TAG_BYTES];
+    uint8_t tag[SR_AEAD_TAG_BYTES];
 
     if (total > scan->size - found->end) {
         return sr_err_set(err, SR_CORRUPT, "cut off");
@@ -202,7 +202,7 @@ static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
         return SR_OK;
     }
     int status =
-        sr_raftlog_frame_open(scan->sealer, place_of(scan, found->end), frame, bytes, tag, err);
+        sr_raftlog_frame_decrypt(scan->aead, place_of(scan, found->end), frame, bytes, tag, err);
     if (status == SR_OK) {
         status = check_entries(frame, bytes + SR_RAFTLOG_FRAME_HEADER, &found->term_max, err);
     }
@@ -232,7 +232,7 @@ static int scan_frame(struct scan *scan, struct sr_raftlog_scan *found, bool new
         return SR_OK;
     }
     int status =
-        sr_raftlog_frame_header_open(scan->sealer, place_of(scan, found->end), sector, &frame, err);
+        sr_raftlog_frame_header_decrypt(scan->aead, place_of(scan, found->end), sector, &frame, err);
     if (status != SR_OK) {
         return status;
     }
@@ -270,7 +270,7 @@ int sr_raftlog_scan_segment(struct sr_raftlog *log, struct sr_raftlog_index *ind
 
     int status = load(&scan, end, err);
     if (status == SR_OK) {
-        status = open_header(&scan, &found.header, err);
+        status = decrypt_header(&scan, &found.header, err);
     }
     if (status != SR_OK) {
         goto out;
@@ -307,7 +307,7 @@ int sr_raftlog_scan_header(struct sr_raftlog *log, uint64_t number,
     struct scan scan = {.log = log, .number = number};
     int status = load(&scan, SR_RAFTLOG_SECTOR, err);
     if (status == SR_OK) {
-        status = open_header(&scan, ret, err);
+        status = decrypt_header(&scan, ret, err);
     }
     unload(&scan);
     return status;
@@ -319,7 +319,7 @@ int sr_raftlog_scan_unused(struct sr_raftlog *log, uint64_t number, struct sr_er
     struct sr_raftlog_segment_header header;
     int status = load(&scan, 0, err);
     if (status == SR_OK && !rest_is_zero(&scan, 0)) {
-        status = open_header(&scan, &header, err);
+        status = decrypt_header(&scan, &header, err);
         if (status == SR_OK && !rest_is_zero(&scan, SR_RAFTLOG_SECTOR)) {
             status = sr_err_set(err, SR_CORRUPT,
                                 "it is in use, but the vote file does not know "

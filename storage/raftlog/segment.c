@@ -85,14 +85,14 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
 
 /* Write the header of segment @number to @fd and sync it. */
 static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header *header, int fd,
-                        struct sr_sealer **ret_sealer, struct sr_err *err)
+                        struct sr_aead **ret_aead, struct sr_err *err)
 {
     _Alignas(SR_RAFTLOG_ALIGN) uint8_t sector[SR_RAFTLOG_SECTOR];
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
     int status = sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_SEGMENT, header->preamble,
-                                      &sealer, err);
+                                      &aead, err);
     if (status == SR_OK) {
-        status = sr_raftlog_segment_header_seal(header, sealer, sector, err);
+        status = sr_raftlog_segment_header_encrypt(header, aead, sector, err);
     }
     if (status == SR_OK) {
         status = sr_raftlog_write_file(log, fd, sector, sizeof(sector), 0, "segment header", err);
@@ -104,10 +104,10 @@ static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header
         status = sr_raftlog_sync_file(log, fd, "segment header", err);
     }
     if (status != SR_OK) {
-        sr_sealer_free(sealer);
+        sr_aead_free(aead);
         return status;
     }
-    *ret_sealer = sealer;
+    *ret_aead = aead;
     return SR_OK;
 }
 
@@ -130,27 +130,27 @@ int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t s
     sr_check(fd >= 0 && fd != log->writer.fd); /* the writer's file is closed below */
     struct sr_raftlog_writer *writer = &log->writer;
     struct sr_raftlog_segment_header header = {.number = number, .size = size};
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
 
     header.next_index = log->index.last_index + 1; /* only this thread changes it */
     if (!fresh) {
         header.before_end = writer->end;
         memcpy(header.before_tag, writer->tag, sizeof(header.before_tag));
     }
-    int status = write_header(log, &header, fd, &sealer, err);
+    int status = write_header(log, &header, fd, &aead, err);
     if (status == SR_OK) {
         status = record(log, number, fresh, err);
     }
     if (status != SR_OK) {
-        sr_sealer_free(sealer);
+        sr_aead_free(aead);
         return sr_err_prefix(err, "begin segment %llu", (unsigned long long)number);
     }
-    sr_sealer_free(writer->sealer);
+    sr_aead_free(writer->aead);
     if (writer->fd >= 0) {
         close(writer->fd);
     }
     *writer = (struct sr_raftlog_writer){
-        .number = number, .size = size, .end = SR_RAFTLOG_SECTOR, .fd = fd, .sealer = sealer};
+        .number = number, .size = size, .end = SR_RAFTLOG_SECTOR, .fd = fd, .aead = aead};
     writer->dek_id = sr_raftlog_epoch_key(header.preamble);
     memcpy(writer->tag, header.tag, sizeof(writer->tag));
     struct stat info;

@@ -19,28 +19,28 @@
 
 #define NAME         "vote"
 #define FILE_BYTES   ((size_t)2 * SR_RAFTLOG_SECTOR)
-#define CLEAR_BYTES  (SR_RAFTLOG_PREAMBLE_BYTES + 16)
-#define SEALED_BYTES 56
-#define SLOT_BYTES   (CLEAR_BYTES + SEALED_BYTES + SR_SEAL_TAG_BYTES)
+#define HEADER_BYTES  (SR_RAFTLOG_PREAMBLE_BYTES + 16)
+#define ENCRYPTED_BYTES 56
+#define SLOT_BYTES   (HEADER_BYTES + ENCRYPTED_BYTES + SR_AEAD_TAG_BYTES)
 
 /* Read one slot. Its sequence is 0 if it was never written. */
-static int open_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_raftlog_vote *ret,
+static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_raftlog_vote *ret,
                      struct sr_err *err)
 {
-    struct sr_sealer *sealer = NULL;
-    uint8_t plain[SEALED_BYTES];
+    struct sr_aead *aead = NULL;
+    uint8_t plain[ENCRYPTED_BYTES];
 
     memset(ret, 0, sizeof(*ret));
     if (sr_raftlog_is_zero(slot, SR_RAFTLOG_SECTOR)) {
         return SR_OK;
     }
-    int status = sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_VOTE, slot, &sealer, err);
+    int status = sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_VOTE, slot, &aead, err);
     if (status != SR_OK) {
         return status;
     }
-    status = sr_unseal(sealer, SR_DOMAIN_VOTE, sr_get_u64(slot + SR_RAFTLOG_PREAMBLE_BYTES + 8),
-                       slot, CLEAR_BYTES, slot + CLEAR_BYTES, SEALED_BYTES, plain, err);
-    sr_sealer_free(sealer);
+    status = sr_aead_decrypt(aead, SR_DOMAIN_VOTE, sr_get_u64(slot + SR_RAFTLOG_PREAMBLE_BYTES + 8),
+                       slot, HEADER_BYTES, slot + HEADER_BYTES, ENCRYPTED_BYTES, plain, err);
+    sr_aead_free(aead);
     if (status != SR_OK) {
         return status;
     }
@@ -65,7 +65,7 @@ static int choose_slot(struct sr_raftlog *log, const uint8_t *file, struct sr_ra
 {
     struct sr_raftlog_vote slots[2];
     for (size_t i = 0; i < 2; i++) {
-        int status = open_slot(log, file + i * SR_RAFTLOG_SECTOR, &slots[i], err);
+        int status = decrypt_slot(log, file + i * SR_RAFTLOG_SECTOR, &slots[i], err);
         if (status != SR_OK) {
             sr_err_prefix(err, "slot %zu", i);
             return status;
@@ -166,18 +166,18 @@ int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err)
 
 int sr_raftlog_vote_begin(struct sr_raftlog *log, struct sr_err *err)
 {
-    sr_check(log->vote_sealer == NULL);
+    sr_check(log->vote_aead == NULL);
     return sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, log->vote_preamble,
-                                &log->vote_sealer, err);
+                                &log->vote_aead, err);
 }
 
 int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
 {
     sr_check(log->vote_fd >= 0); /* loaded or created */
     uint8_t slot[SR_RAFTLOG_SECTOR] = {0};
-    uint8_t plain[SEALED_BYTES];
-    sr_sealer_randomize(log->vote_sealer);
-    uint64_t counter = sr_sealer_next(log->vote_sealer);
+    uint8_t plain[ENCRYPTED_BYTES];
+    sr_aead_randomize(log->vote_aead);
+    uint64_t counter = sr_aead_next_counter(log->vote_aead);
 
     log->vote.sequence++;
     memcpy(slot, log->vote_preamble, SR_RAFTLOG_PREAMBLE_BYTES);
@@ -190,8 +190,8 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     sr_put_u64(plain + 32, log->vote.finding.member);
     sr_put_u64(plain + 40, log->vote.finding.position.term);
     sr_put_u64(plain + 48, log->vote.finding.position.index);
-    int status = sr_seal(log->vote_sealer, SR_DOMAIN_VOTE, counter, slot, CLEAR_BYTES, plain,
-                         SEALED_BYTES, slot + CLEAR_BYTES, err);
+    int status = sr_aead_encrypt(log->vote_aead, SR_DOMAIN_VOTE, counter, slot, HEADER_BYTES, plain,
+                         ENCRYPTED_BYTES, slot + HEADER_BYTES, err);
     if (status != SR_OK) {
         return status;
     }
@@ -207,18 +207,18 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     return status;
 }
 
-int sr_raftlog_vote_reseal(struct sr_raftlog *log, struct sr_err *err)
+int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err)
 {
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *aead = NULL;
     int status =
-        sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, preamble, &sealer, err);
+        sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, preamble, &aead, err);
     if (status != SR_OK) {
         return status;
     }
     sr_raftlog_lock(&log->vote_mutex);
-    sr_sealer_free(log->vote_sealer);
-    log->vote_sealer = sealer;
+    sr_aead_free(log->vote_aead);
+    log->vote_aead = aead;
     memcpy(log->vote_preamble, preamble, sizeof(preamble));
     for (int slot = 0; slot < 2 && status == SR_OK; slot++) {
         status = sr_raftlog_vote_store(log, err);

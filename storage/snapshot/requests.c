@@ -14,13 +14,13 @@ static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *numb
     struct sr_remembered *item = NULL;
     uint8_t bytes[SR_REQUEST_KEY_BYTES];
     MDB_val key;
-    MDB_val sealed;
+    MDB_val encrypted;
     int status;
 
     while (*number < end && chunk->size < SR_SNAPSHOT_CHUNK_FILL) {
         sr_put_u64(bytes, *number);
         key = (MDB_val){sizeof(bytes), bytes};
-        status = mdb_cursor_get(cursor, &key, &sealed, MDB_SET_KEY);
+        status = mdb_cursor_get(cursor, &key, &encrypted, MDB_SET_KEY);
         if (status == MDB_NOTFOUND) {
             return sr_err_set(err, SR_CORRUPT, "request %llu is missing",
                               (unsigned long long)*number);
@@ -28,7 +28,7 @@ static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *numb
         if (status != 0) {
             return sr_lmdb_failed(status, "read a remembered request", err);
         }
-        status = sr_request_record_open(&view->decryptor, view->txn, &key, &sealed, &item, err);
+        status = sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
         if (status != SR_OK) {
             return status;
         }
@@ -61,13 +61,13 @@ static int find_requests(struct sr_view *view, MDB_cursor *cursor, int64_t first
     int64_t revision = INT64_MAX;
     uint64_t number = 0;
     MDB_val key;
-    MDB_val sealed;
-    int code = mdb_cursor_get(cursor, &key, &sealed, MDB_LAST);
+    MDB_val encrypted;
+    int code = mdb_cursor_get(cursor, &key, &encrypted, MDB_LAST);
     int status;
 
     *ret_first = *ret_end = 0;
-    for (; code == 0; code = mdb_cursor_get(cursor, &key, &sealed, MDB_PREV)) {
-        status = sr_request_record_open(&view->decryptor, view->txn, &key, &sealed, &item, err);
+    for (; code == 0; code = mdb_cursor_get(cursor, &key, &encrypted, MDB_PREV)) {
+        status = sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
         if (status != SR_OK) {
             return status;
         }

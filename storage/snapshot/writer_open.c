@@ -61,7 +61,7 @@ static int load_position(struct sr_snapshot_writer *writer, MDB_txn *txn, struct
     struct sr_store *store = writer->store;
     struct sr_buf packed = {0};
     size_t size = 0;
-    int status = sr_meta_sealed_size(&store->lmdb, txn, "incoming", &size, err);
+    int status = sr_meta_plaintext_size(&store->lmdb, txn, "incoming", &size, err);
 
     if (status == SR_NOT_FOUND) {
         return store->durable.applied_index == 0 && store->durable.revision == 1
@@ -72,7 +72,7 @@ static int load_position(struct sr_snapshot_writer *writer, MDB_txn *txn, struct
         status = sr_err_set(err, SR_CORRUPT, "meta: incoming has %zu bytes", size);
     }
     if (status == SR_OK) {
-        status = sr_meta_get_sealed(&store->decryptor, txn, "incoming",
+        status = sr_meta_get_decrypted(&store->decryptor, txn, "incoming",
                                     sr_buf_extend(&packed, size), size, err);
     }
     if (status == SR_OK) {

@@ -131,17 +131,17 @@ bool sr_backup_is_own_signer(const Strongroom__OffsiteRecord *catalog,
     return memcmp(catalog->public_key.data, public_key, SR_SIGNING_BYTES) == 0;
 }
 
-bool sr_backup_has_sealed(const Strongroom__OffsiteRecord *catalog, struct sr_bytes head)
+bool sr_backup_is_own_archive(const Strongroom__OffsiteRecord *catalog, struct sr_bytes head)
 {
     for (size_t i = 0; i < catalog->n_former; i++) {
-        if (sr_archive_is_sealed_by(head, catalog->former[i]->archive_kek_id.data)) {
+        if (sr_archive_is_wrapped_by(head, catalog->former[i]->archive_kek_id.data)) {
             return true;
         }
     }
-    return sr_archive_is_sealed_by(head, catalog->archive_kek_id.data);
+    return sr_archive_is_wrapped_by(head, catalog->archive_kek_id.data);
 }
 
-bool sr_backup_can_open(const Strongroom__OffsiteRecord *catalog,
+bool sr_backup_can_decrypt(const Strongroom__OffsiteRecord *catalog,
                         const Strongroom__OffsiteEntry *entry)
 {
     const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, entry->target, SR_ARCHIVE_FULL);

@@ -64,12 +64,12 @@ bool sr_backup_window(const Strongroom__OffsiteRecord *catalog, const char *targ
 bool sr_backup_is_own_signer(const Strongroom__OffsiteRecord *catalog,
                           const uint8_t public_key[SR_SIGNING_BYTES]);
 /* Whether the cluster sealed the archive that begins with @head, with its current archive KEK or
- * with one from before a member was removed. See sr_archive_is_sealed_by. */
-bool sr_backup_has_sealed(const Strongroom__OffsiteRecord *catalog, struct sr_bytes head);
+ * with one from before a member was removed. See sr_archive_is_wrapped_by. */
+bool sr_backup_is_own_archive(const Strongroom__OffsiteRecord *catalog, struct sr_bytes head);
 /* Whether @entry was made after the last removal of a member. Then the cluster can decrypt it,
  * and its signature alone can be trusted. Older entries are opened by people, with a recovery
  * key. */
-bool sr_backup_can_open(const Strongroom__OffsiteRecord *catalog,
+bool sr_backup_can_decrypt(const Strongroom__OffsiteRecord *catalog,
                         const Strongroom__OffsiteEntry *entry);
 /* The revision up to which every target has everything. Later changes must still be backed up.
  * Targets that are more than a day behind the others do not count. INT64_MAX: nothing was backed up

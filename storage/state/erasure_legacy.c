@@ -22,7 +22,7 @@ static int has_legacy(const struct sr_change *change, const struct sr_interval *
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_go_on(scan, &one_name, &key, &version, err);
-        *ret = status == SR_AGAIN || (status == SR_OK && !version.sealed);
+        *ret = status == SR_AGAIN || (status == SR_OK && !version.encrypted);
     }
     sr_scan_close(scan);
     return status == SR_NOT_FOUND || status == SR_AGAIN ? SR_OK : status;

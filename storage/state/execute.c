@@ -194,7 +194,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
             outcome->revision = store->apply.revision; /* audited as any rejected command */
         } else if (status == SR_OK) {
             sr_audit_repeated(store, outcome);
-            status = sr_subject_answer_open(store, outcome, err);
+            status = sr_subject_result_decrypt(store, outcome, err);
         }
         if (status != SR_NOT_FOUND) {
             return status;

@@ -17,7 +17,7 @@ enum { TYPE_DELETE = 1 };
 
 struct sr_feed {
     struct sr_events events;
-    struct sr_buf opened; /* the value of the current event, if that was sealed */
+    struct sr_buf decrypted; /* the value of the current event, if that was sealed */
 };
 
 bool sr_feed_is_whole(const struct sr_view *view, int64_t revision)
@@ -29,7 +29,7 @@ struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_feed_place place,
                              const struct sr_interval *interval)
 {
     struct sr_feed *feed = sr_alloc(sizeof(*feed));
-    feed->opened = (struct sr_buf){0};
+    feed->decrypted = (struct sr_buf){0};
     sr_events_open(&feed->events, view, place.revision, place.sub, interval);
     return feed;
 }
@@ -38,20 +38,20 @@ void sr_feed_close(struct sr_feed *feed)
 {
     if (feed != NULL) {
         sr_events_close(&feed->events);
-        sr_buf_wipe(&feed->opened);
+        sr_buf_wipe(&feed->decrypted);
         sr_free(feed);
     }
 }
 
 /* Open the value of the current event. False: it has no key any more, and the event is left out. */
-static bool open_value(struct sr_feed *feed)
+static bool decrypt_value(struct sr_feed *feed)
 {
     struct sr_events *events = &feed->events;
-    sr_buf_clear(&feed->opened);
-    sr_buf_append(&feed->opened, events->value.data, events->value.size);
-    int status = sr_view_unseal(events->view, events->key, &feed->opened, NULL);
-    events->value = (struct sr_bytes){feed->opened.data, feed->opened.size};
-    events->version.value_size = (uint32_t)feed->opened.size;
+    sr_buf_clear(&feed->decrypted);
+    sr_buf_append(&feed->decrypted, events->value.data, events->value.size);
+    int status = sr_view_decrypt(events->view, events->key, &feed->decrypted, NULL);
+    events->value = (struct sr_bytes){feed->decrypted.data, feed->decrypted.size};
+    events->version.value_size = (uint32_t)feed->decrypted.size;
     return status == SR_OK;
 }
 
@@ -61,7 +61,7 @@ static bool prepare_event(struct sr_feed *feed)
     struct sr_events *events = &feed->events;
     const struct sr_hidden_subject *hidden = sr_view_hides(events->view, events->key);
     if (hidden == NULL || events->version.tombstone) {
-        return !events->version.sealed || open_value(feed);
+        return !events->version.encrypted || decrypt_value(feed);
     }
     events->version = (struct sr_version){.mod_revision = events->version.mod_revision,
                                           .sub = events->version.sub,

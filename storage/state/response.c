@@ -123,11 +123,11 @@ static void put_until_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key
     buf->size = (size_t)(out - buf->data);
 }
 
-static int put_opened(struct sr_buf *buf, uint8_t tag, struct sr_view *view, struct sr_bytes key,
+static int put_decrypted(struct sr_buf *buf, uint8_t tag, struct sr_view *view, struct sr_bytes key,
                       struct sr_version version, struct sr_err *err)
 {
     struct sr_buf value = {0};
-    int status = sr_view_show_value(view, key, &version, &value, err);
+    int status = sr_view_response_value(view, key, &version, &value, err);
     if (status == SR_OK) {
         version.value_size = (uint32_t)value.size;
         sr_response_known_value(buf, tag, key, &version, (struct sr_bytes){value.data, value.size});
@@ -140,8 +140,8 @@ int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
                           struct sr_bytes key, const struct sr_version *version, bool with_value,
                           struct sr_err *err)
 {
-    if (with_value && version->sealed) {
-        return put_opened(buf, tag, view, key, *version, err);
+    if (with_value && version->encrypted) {
+        return put_decrypted(buf, tag, view, key, *version, err);
     }
     size_t begin = buf->size;
     put_until_value(buf, tag, key, version, with_value);

@@ -110,10 +110,10 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         value = (struct sr_bytes){kept.data, kept.size};
     }
     if (status == SR_OK) {
-        bool sealed = request->ignore_value ? old.sealed : sr_subject_note_put(change, key, value);
+        bool encrypted = request->ignore_value ? old.encrypted : sr_subject_note_put(change, key, value);
         add_event(change, key, value,
                   (struct sr_version){.create_revision = old.create_revision,
-                                      .sealed = sealed,
+                                      .encrypted = encrypted,
                                       .version = old.version + 1,
                                       .lease = request->ignore_lease ? old.lease : request->lease},
                   old.lease);

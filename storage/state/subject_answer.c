@@ -56,15 +56,15 @@ static bool lists_hidden(struct sr_store *store, struct sr_reader reader)
 }
 
 /* Wipes @key. */
-static struct sr_sealer *sealer_of(uint8_t key[SR_KEY_BYTES], const uint8_t salt[SR_SALT_BYTES])
+static struct sr_aead *aead_of(uint8_t key[SR_KEY_BYTES], const uint8_t salt[SR_SALT_BYTES])
 {
     sr_subject_derive(key, SR_DERIVE_ANSWER, (struct sr_bytes){salt, SR_SALT_BYTES}, key);
-    struct sr_sealer *sealer = sr_sealer_new(key);
+    struct sr_aead *aead = sr_aead_new(key);
     sr_secret_wipe(key, SR_KEY_BYTES);
-    return sealer;
+    return aead;
 }
 
-static int seal_answer(struct sr_store *store, struct sr_bytes answer, const struct sr_buf *shown,
+static int encrypt_result(struct sr_store *store, struct sr_bytes answer, const struct sr_buf *shown,
                        struct sr_buf *out, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
@@ -85,10 +85,10 @@ static int seal_answer(struct sr_store *store, struct sr_bytes answer, const str
     sr_check(join_keys(store, &reader, key)); /* they have just opened the values */
     sr_subject_derive(key, SR_DERIVE_SALT, (struct sr_bytes){salt, sizeof(salt)}, salt);
     sr_buf_append(out, salt, sizeof(salt));
-    struct sr_sealer *sealer = sealer_of(key, salt);
-    status = sr_seal(sealer, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, answer.data, answer.size,
-                     sr_buf_extend(out, answer.size + SR_SEAL_TAG_BYTES), err);
-    sr_sealer_free(sealer);
+    struct sr_aead *aead = aead_of(key, salt);
+    status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, answer.data, answer.size,
+                     sr_buf_extend(out, answer.size + SR_AEAD_TAG_BYTES), err);
+    sr_aead_free(aead);
     return status;
 }
 
@@ -102,16 +102,16 @@ int sr_subject_answer_remember(struct sr_store *store, const struct sr_request_n
         sr_requests_remember(store, name, digest, outcome, without_body);
         return SR_OK;
     }
-    struct sr_outcome sealed = {.error = outcome->error, .revision = outcome->revision};
-    int status = seal_answer(store, answer, shown, &sealed.body, err);
+    struct sr_outcome encrypted = {.error = outcome->error, .revision = outcome->revision};
+    int status = encrypt_result(store, answer, shown, &encrypted.body, err);
     if (status == SR_OK) {
-        sr_requests_remember(store, name, digest, &sealed, without_body);
+        sr_requests_remember(store, name, digest, &encrypted, without_body);
     }
-    sr_buf_close(&sealed.body);
+    sr_buf_close(&encrypted.body);
     return status;
 }
 
-int sr_subject_answer_open(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err)
+int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err)
 {
     struct sr_buf *body = &outcome->body;
     if (body->size == 0 || body->data[0] != 0) {
@@ -121,13 +121,13 @@ int sr_subject_answer_open(struct sr_store *store, struct sr_outcome *outcome, s
     uint8_t key[SR_KEY_BYTES];
     int status = SR_CORRUPT;
     if (!lists_hidden(store, reader) && join_keys(store, &reader, key) &&
-        sr_reader_left(&reader) >= SR_SALT_BYTES + SR_SEAL_TAG_BYTES) {
-        struct sr_sealer *sealer = sealer_of(key, body->data + reader.offset);
+        sr_reader_left(&reader) >= SR_SALT_BYTES + SR_AEAD_TAG_BYTES) {
+        struct sr_aead *aead = aead_of(key, body->data + reader.offset);
         sr_buf_consume(body, reader.offset + SR_SALT_BYTES);
-        body->size -= SR_SEAL_TAG_BYTES;
-        status = sr_unseal(sealer, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, body->data, body->size,
+        body->size -= SR_AEAD_TAG_BYTES;
+        status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, body->data, body->size,
                            body->data, err);
-        sr_sealer_free(sealer);
+        sr_aead_free(aead);
     }
     sr_secret_wipe(key, sizeof(key));
     if (status != SR_CORRUPT) {

@@ -20,6 +20,6 @@ int sr_subject_answer_remember(struct sr_store *store, const struct sr_request_n
                                const struct sr_buf *shown, struct sr_err *err);
 /* Open the remembered @outcome if it is sealed. Without its keys, or while one of its
  * subjects is hidden, it becomes ANSWER_FORGOTTEN. SR_CRYPTO. */
-int sr_subject_answer_open(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err);
+int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome, struct sr_err *err);
 
 #endif

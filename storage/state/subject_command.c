@@ -64,7 +64,7 @@ static enum sr_api_error walk_command(struct walk walk, const Strongroom__Comman
 
 /* ---- Sealing ---- */
 
-struct sr_subject_sealer {
+struct sr_subject_encryptor {
     struct sr_store *store;
     struct sr_subject_patterns patterns;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
@@ -75,90 +75,90 @@ struct sr_subject_sealer {
     size_t configured_count;
 };
 
-struct sr_subject_sealer *sr_subject_sealer_new(struct sr_store *store)
+struct sr_subject_encryptor *sr_subject_encryptor_new(struct sr_store *store)
 {
-    struct sr_subject_sealer *sealer = sr_zalloc(sizeof(*sealer));
-    sealer->store = store;
-    sr_arena_init(&sealer->arena, (size_t)SR_UNPACK_BYTES_MAX);
-    return sealer;
+    struct sr_subject_encryptor *encryptor = sr_zalloc(sizeof(*encryptor));
+    encryptor->store = store;
+    sr_arena_init(&encryptor->arena, (size_t)SR_UNPACK_BYTES_MAX);
+    return encryptor;
 }
 
-void sr_subject_sealer_free(struct sr_subject_sealer *sealer)
+void sr_subject_encryptor_free(struct sr_subject_encryptor *encryptor)
 {
-    if (sealer != NULL) {
-        sr_subject_cipher_free(sealer->cipher);
-        sr_arena_close(&sealer->arena);
-        sr_free(sealer);
+    if (encryptor != NULL) {
+        sr_subject_cipher_free(encryptor->cipher);
+        sr_arena_close(&encryptor->arena);
+        sr_free(encryptor);
     }
 }
 
-bool sr_subject_sealer_expect(struct sr_subject_sealer *sealer, struct sr_bytes key)
+bool sr_subject_encryptor_prefetch(struct sr_subject_encryptor *encryptor, struct sr_bytes key)
 {
     size_t size =
-        sealer->cipher == NULL ? 0 : sr_subject_patterns_match(&sealer->patterns, key, UINT32_MAX);
+        encryptor->cipher == NULL ? 0 : sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
     if (size > 0) {
-        sr_subject_expect(sealer->cipher, (struct sr_bytes){key.data, size});
+        sr_subject_expect(encryptor->cipher, (struct sr_bytes){key.data, size});
     }
     return size > 0;
 }
 
-static bool is_configured(const struct sr_subject_sealer *sealer, struct sr_bytes key)
+static bool is_configured(const struct sr_subject_encryptor *encryptor, struct sr_bytes key)
 {
-    for (size_t i = 0; key.size <= SR_KEY_BYTES_MAX && i < sealer->configured_count; i++) {
-        if (sr_subject_size(sealer->configured[i], key) > 0) {
+    for (size_t i = 0; key.size <= SR_KEY_BYTES_MAX && i < encryptor->configured_count; i++) {
+        if (sr_subject_size(encryptor->configured[i], key) > 0) {
             return true;
         }
     }
     return false;
 }
 
-static enum sr_api_error seal_value(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
+static enum sr_api_error encrypt_value(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
                                     bool is_put)
 {
-    struct sr_subject_sealer *sealer = arg;
-    Strongroom__Command *command = sealer->command;
-    size_t subject_size = sr_subject_patterns_match(&sealer->patterns, key, UINT32_MAX);
+    struct sr_subject_encryptor *encryptor = arg;
+    Strongroom__Command *command = encryptor->command;
+    size_t subject_size = sr_subject_patterns_match(&encryptor->patterns, key, UINT32_MAX);
     if (subject_size == 0) {
-        return is_configured(sealer, key) ? SR_API_SUBJECTS_UNKNOWN : SR_API_NONE;
+        return is_configured(encryptor, key) ? SR_API_SUBJECTS_UNKNOWN : SR_API_NONE;
     }
     if (command->key_epoch == 0) {
-        command->key_epoch = sealer->patterns.key_epoch;
+        command->key_epoch = encryptor->patterns.key_epoch;
         command->subjects_known = true;
     }
-    if (sealer->cipher == NULL) {
-        sealer->cipher = sr_subject_cipher_new(sealer->store->subjects);
+    if (encryptor->cipher == NULL) {
+        encryptor->cipher = sr_subject_cipher_new(encryptor->store->subjects);
     }
-    ProtobufCBinaryData sealed = {.len = value->len + SR_SUBJECT_OVERHEAD_BYTES};
-    sealed.data = sr_arena_alloc(&sealer->arena, sealed.len);
-    if (sealed.data == NULL) {
+    ProtobufCBinaryData encrypted = {.len = value->len + SR_SUBJECT_OVERHEAD_BYTES};
+    encrypted.data = sr_arena_alloc(&encryptor->arena, encrypted.len);
+    if (encrypted.data == NULL) {
         return SR_API_TOO_MANY_REQUESTS;
     }
-    if (!sr_subject_seal(sealer->cipher, key, subject_size, sr_bytes_from(*value), sealed.data) &&
+    if (!sr_subject_encrypt(encryptor->cipher, key, subject_size, sr_bytes_from(*value), encrypted.data) &&
         is_put) {
         command->subjects_known = false;
     }
-    *value = sealed;
+    *value = encrypted;
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_subject_command_seal(struct sr_subject_sealer *sealer,
+enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryptor,
                                           Strongroom__Command *command, char *const *configured,
                                           size_t count)
 {
     /* The epoch is taken before any key. If apply is still in it, no key has changed. */
-    if (atomic_load(&sealer->store->part_epochs[SR_PART_ERASURE]) != sealer->patterns.epoch) {
-        struct sr_part *part = sr_part_published(sealer->store, SR_PART_ERASURE);
-        sr_subject_patterns_take(&sealer->patterns, part);
+    if (atomic_load(&encryptor->store->part_epochs[SR_PART_ERASURE]) != encryptor->patterns.epoch) {
+        struct sr_part *part = sr_part_published(encryptor->store, SR_PART_ERASURE);
+        sr_subject_patterns_take(&encryptor->patterns, part);
         sr_part_unref(part);
     }
-    if (sealer->patterns.count + count == 0) {
+    if (encryptor->patterns.count + count == 0) {
         return SR_API_NONE;
     }
-    sr_arena_reset(&sealer->arena);
-    sealer->command = command;
-    sealer->configured = configured;
-    sealer->configured_count = count;
-    return walk_command((struct walk){.visit = seal_value, .arg = sealer}, command);
+    sr_arena_reset(&encryptor->arena);
+    encryptor->command = command;
+    encryptor->configured = configured;
+    encryptor->configured_count = count;
+    return walk_command((struct walk){.visit = encrypt_value, .arg = encryptor}, command);
 }
 
 /* ---- Applying ---- */
@@ -180,7 +180,7 @@ static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBi
 {
     struct admission *admission = arg;
     struct sr_store *store = admission->store;
-    struct sr_bytes sealed = sr_bytes_from(*value);
+    struct sr_bytes encrypted = sr_bytes_from(*value);
     if (is_put && sr_hidden_find(store->parts[SR_PART_ERASURE], key) != NULL) {
         return SR_API_SUBJECT_HIDDEN;
     }
@@ -191,20 +191,20 @@ static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBi
                    ? SR_API_NONE
                    : SR_API_SUBJECT_KEY_CHANGED;
     }
-    if (size != sr_subject_size_in(sealed)) {
+    if (size != sr_subject_size_in(encrypted)) {
         return SR_API_ERASURE_INVALID;
     }
     struct sr_subject_cipher *cipher = sr_view_cipher(store->writer);
     if (!is_put) {
         value->len -= SR_SUBJECT_OVERHEAD_BYTES;
-        return sr_subject_open(cipher, key, sealed, value->data, NULL) == SR_OK
+        return sr_subject_decrypt(cipher, key, encrypted, value->data, NULL) == SR_OK
                    ? SR_API_NONE
                    : SR_API_SUBJECT_KEY_CHANGED;
     }
     if (sr_subjects_are_known(store, admission->command)) {
         return SR_API_NONE;
     }
-    struct sr_subject subject = sr_subject_of(cipher, key, sealed);
+    struct sr_subject subject = sr_subject_of(cipher, key, encrypted);
     enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, NULL);
     if (state == SR_SUBJECT_NEW) {
         return ++admission->rows <= SR_SUBJECTS_MAX ? SR_API_NONE : SR_API_TOO_MANY_SUBJECTS;

@@ -138,14 +138,14 @@ static void put_frames(const uint8_t *data, size_t size)
     struct sr_reader reader = sr_reader_of(data, size);
     struct sr_raftlog_identity identity = {scratch_keyring(), SCRATCH_CLUSTER, SCRATCH_MEMBER};
     struct sr_raftlog_segment_header header;
-    struct sr_sealer *sealer = NULL;
+    struct sr_aead *sealer = NULL;
     struct sr_buf file = {0};
     struct sr_err err;
-    uint8_t tag[SR_SEAL_TAG_BYTES];
+    uint8_t tag[SR_AEAD_TAG_BYTES];
     uint64_t offset = SR_RAFTLOG_SECTOR;
     sr_buf_append(&file, whole[FILES - 1].data, whole[FILES - 1].size);
     memset(file.data + SR_RAFTLOG_SECTOR, 0, file.size - SR_RAFTLOG_SECTOR);
-    sr_check(sr_raftlog_segment_header_open(&identity, file.data, &header, &sealer, &err) == SR_OK);
+    sr_check(sr_raftlog_segment_header_decrypt(&identity, file.data, &header, &sealer, &err) == SR_OK);
     memcpy(tag, header.tag, sizeof(tag));
     while (sr_reader_left(&reader) > 0) {
         struct sr_raftlog_frame frame = {.count = (uint32_t)widen(sr_read_u8(&reader)),
@@ -159,11 +159,11 @@ static void put_frames(const uint8_t *data, size_t size)
             break;
         }
         memcpy(frame.before, tag, sizeof(tag));
-        sr_check(sr_raftlog_frame_seal(sealer, (struct sr_raftlog_place){header.number, offset},
+        sr_check(sr_raftlog_frame_encrypt(sealer, (struct sr_raftlog_place){header.number, offset},
                                        &frame, bytes, file.data + offset, tag, &err) == SR_OK);
         offset += sr_raftlog_frame_bytes(frame.body);
     }
-    sr_sealer_free(sealer);
+    sr_aead_free(sealer);
     scratch_write(names[FILES - 1], file.data, file.size);
     sr_buf_close(&file);
     read_back();

@@ -169,7 +169,7 @@ static void drill(struct years *years)
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
     Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
     if (newest != NULL && newest->drilled_ms == 0 && newest->missing_ms == 0 &&
-        sr_backup_can_open(record, newest) && !years->place.away && years->harmed == 0) {
+        sr_backup_can_decrypt(record, newest) && !years->place.away && years->harmed == 0) {
         const struct sr_restore_options wish = {
             .cluster_id = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER),
             .public_key = record->public_key.data,

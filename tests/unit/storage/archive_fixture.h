@@ -20,26 +20,26 @@ static uint8_t archive_kek[SR_KEY_BYTES + 1] = "the archive key of these tests 3
 static inline int archive_wrap(void *arg, const uint8_t dek[SR_KEY_BYTES], struct sr_bytes context,
                                struct sr_buf *wrapped, struct sr_err *err)
 {
-    struct sr_sealer *sealer = sr_sealer_new(arg);
-    int rc = sr_seal(sealer, 99, 0, context.data, context.size, dek, SR_KEY_BYTES,
-                     sr_buf_extend(wrapped, SR_KEY_BYTES + SR_SEAL_TAG_BYTES), err);
+    struct sr_aead *aead = sr_aead_new(arg);
+    int rc = sr_aead_encrypt(aead, 99, 0, context.data, context.size, dek, SR_KEY_BYTES,
+                     sr_buf_extend(wrapped, SR_KEY_BYTES + SR_AEAD_TAG_BYTES), err);
 
     assert_int_equal(context.size, SR_ARCHIVE_CONTEXT_BYTES);
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return rc;
 }
 
 static inline int archive_unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
                                  uint8_t ret_dek[SR_KEY_BYTES], struct sr_err *err)
 {
-    struct sr_sealer *sealer = sr_sealer_new(arg);
+    struct sr_aead *aead = sr_aead_new(arg);
     int rc = SR_CORRUPT;
 
-    if (wrapped.size == SR_KEY_BYTES + SR_SEAL_TAG_BYTES) {
-        rc = sr_unseal(sealer, 99, 0, context.data, context.size, wrapped.data, SR_KEY_BYTES,
+    if (wrapped.size == SR_KEY_BYTES + SR_AEAD_TAG_BYTES) {
+        rc = sr_aead_decrypt(aead, 99, 0, context.data, context.size, wrapped.data, SR_KEY_BYTES,
                        ret_dek, err);
     }
-    sr_sealer_free(sealer);
+    sr_aead_free(aead);
     return rc == SR_OK ? SR_OK : sr_err_set(err, SR_KEY, "no key opens it");
 }
 

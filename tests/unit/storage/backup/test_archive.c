@@ -10,7 +10,7 @@
 #include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/backup_commands.h"
 
-#define PIECE_BYTES (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_SEAL_TAG_BYTES)
+#define PIECE_BYTES (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
 
 /* Where the pieces begin. */
 static size_t header_size(const struct sr_buf *archive)
@@ -412,7 +412,7 @@ static struct sr_buf seal_frame(const struct sr_archive_header *header, struct s
 {
     static const uint8_t salt[SR_SALT_BYTES];
     static const uint8_t dek[SR_KEY_BYTES] = {9};
-    struct sr_archive_seal seal = {0};
+    struct sr_archive_cipher seal = {0};
     struct sr_buf archive = {0};
     struct sr_buf wrapped = {0};
     struct sr_err err = {0};
@@ -421,12 +421,12 @@ static struct sr_buf seal_frame(const struct sr_archive_header *header, struct s
     sr_buf_append_u32(&archive, (uint32_t)wrapped.size);
     sr_buf_append(&archive, wrapped.data, wrapped.size);
     sr_buf_close(&wrapped);
-    fixture_ok(sr_archive_seal_open(&seal, dek, archive_of(&archive), &err), &err);
+    fixture_ok(sr_archive_cipher_init(&seal, dek, archive_of(&archive), &err), &err);
     uint8_t *piece =
-        sr_buf_extend(&archive, SR_ARCHIVE_PREFIX_BYTES + frame.size + SR_SEAL_TAG_BYTES);
+        sr_buf_extend(&archive, SR_ARCHIVE_PREFIX_BYTES + frame.size + SR_AEAD_TAG_BYTES);
     memcpy(piece + SR_ARCHIVE_PREFIX_BYTES, frame.data, frame.size);
-    fixture_ok(sr_archive_piece_seal(&seal, piece, frame.size, true, &err), &err);
-    sr_archive_seal_close(&seal);
+    fixture_ok(sr_archive_block_encrypt(&seal, piece, frame.size, true, &err), &err);
+    sr_archive_cipher_close(&seal);
     return archive;
 }
 

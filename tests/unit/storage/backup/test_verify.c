@@ -143,7 +143,7 @@ static void test_all_is_well(void **state)
     uint64_t versions = far->verified.versions;
     uint64_t bytes = far->verified.bytes;
     assert_true(versions > 60);
-    assert_int_equal(far->verified.closed, 0);
+    assert_int_equal(far->verified.undecryptable, 0);
     assert_int_equal(strlen(far->verified.plan->fingerprint), SR_FINGERPRINT_CHARS);
     verify = looking(far, TARGETS_MAX);
     look_ok(far, &verify);
@@ -163,13 +163,13 @@ static void test_who_has_no_key(void **state)
     look_ok(far, &verify);
     expect_good(far);
     assert_int_equal(far->verified.versions, 0);
-    assert_int_equal(far->verified.closed, 0);
+    assert_int_equal(far->verified.undecryptable, 0);
     fixture_ok(sr_recovery_draw(&other, &err), &err);
     verify.key = other;
     look_ok(far, &verify);
     expect_good(far);
     assert_int_equal(far->verified.versions, 0);
-    assert_int_equal(far->verified.closed, far->snapshots + far->changes);
+    assert_int_equal(far->verified.undecryptable, far->snapshots + far->changes);
     sr_recovery_private_free(other);
 }
 

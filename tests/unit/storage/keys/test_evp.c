@@ -44,12 +44,12 @@ static void one_cipher_seals_opens_and_refuses_in_turns(void **state)
             sr_gcm_set_key(gcm, key);
         }
         seal_by_evp(key, random, aad, (struct sr_bytes){random, size}, theirs);
-        assert_true(sr_gcm_seal(gcm, random, aad, (struct sr_bytes){random, size}, ours));
+        assert_true(sr_gcm_encrypt(gcm, random, aad, (struct sr_bytes){random, size}, ours));
         assert_memory_equal(ours, theirs, sealed.size);
-        assert_true(sr_gcm_open(gcm, random, aad, sealed, ours));
+        assert_true(sr_gcm_decrypt(gcm, random, aad, sealed, ours));
         assert_memory_equal(ours, random, size);
         theirs[size * 7 % sealed.size] ^= 1;
-        assert_false(sr_gcm_open(gcm, random, aad, sealed, ours));
+        assert_false(sr_gcm_decrypt(gcm, random, aad, sealed, ours));
         assert_memory_equal(ours, zeros, size);
     }
     sr_gcm_free(gcm);

@@ -28,7 +28,7 @@ static const uint8_t key[SR_KEY_BYTES + 1] = "thirty-two bytes make an AES key";
 static const uint8_t iv[SR_NAME_BLOCK_BYTES + 1] = "sixteen an iv...";
 static struct name *names;
 static size_t name_count;
-static struct sr_keycodec *codecs[2]; /* OpenSSL's, and the processor's where it can */
+static struct sr_name_cipher *codecs[2]; /* OpenSSL's, and the processor's where it can */
 static size_t codec_count;
 static uint64_t seed = 88172645463325252U;
 
@@ -48,7 +48,7 @@ static void add_name(const void *bytes, size_t size)
     struct name *name = &names[name_count++];
     name->size = size;
     memcpy(name->bytes, bytes, size);
-    name->encrypted_name_size = sr_key_encode(codecs[0], name->bytes, size, name->encrypted_name);
+    name->encrypted_name_size = sr_name_encrypt(codecs[0], name->bytes, size, name->encrypted_name);
     assert_int_equal(name->encrypted_name_size, sr_encrypted_name_size(size));
 }
 
@@ -91,9 +91,9 @@ static void add_awkward_names(void)
 static int set_up(void **state)
 {
     (void)state;
-    codecs[codec_count++] = sr_keycodec_from(key, iv, false);
-    if (sr_keycodec_native_possible()) {
-        codecs[codec_count++] = sr_keycodec_from(key, iv, true);
+    codecs[codec_count++] = sr_name_cipher_from_key(key, iv, false);
+    if (sr_name_cipher_native_supported()) {
+        codecs[codec_count++] = sr_name_cipher_from_key(key, iv, true);
     } else {
         print_message("this processor has no AES instructions: only OpenSSL's path is tested\n");
     }
@@ -106,18 +106,18 @@ static int tear_down(void **state)
 {
     (void)state;
     for (size_t i = 0; i < codec_count; i++) {
-        sr_keycodec_free(codecs[i]);
+        sr_name_cipher_free(codecs[i]);
     }
     sr_free(names);
     return 0;
 }
 
 /* Decode a name that has no links. */
-static int decode(const struct sr_keycodec *codec, const uint8_t *encrypted_name, size_t size,
+static int decode(const struct sr_name_cipher *codec, const uint8_t *encrypted_name, size_t size,
                   uint8_t ret_name[SR_SHORT_NAME_BYTES_MAX], size_t *ret_size, struct sr_err *err)
 {
     struct sr_buf name = {0};
-    int status = sr_key_decode(codec, (struct sr_bytes){0}, (struct sr_bytes){encrypted_name, size},
+    int status = sr_name_decrypt(codec, (struct sr_bytes){0}, (struct sr_bytes){encrypted_name, size},
                                &name, err);
     if (status == SR_OK) {
         memcpy(ret_name, name.data, name.size);
@@ -136,25 +136,25 @@ static void a_long_name_needs_exactly_its_links(void **state)
         bytes[i] = (uint8_t)random_u64();
     }
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-        const struct sr_keycodec *other = codecs[codec_count - 1];
+        const struct sr_name_cipher *other = codecs[codec_count - 1];
         struct sr_bytes name = {bytes, sizes[i]};
         uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX];
         struct sr_buf buf = {0};
         struct sr_buf back = {0};
-        struct sr_bytes encrypted = {last, sr_key_encode_links(codecs[0], name, &buf, last)};
+        struct sr_bytes encrypted = {last, sr_name_encrypt_links(codecs[0], name, &buf, last)};
         struct sr_bytes links = {buf.data, buf.size};
         assert_int_equal(links.size / SR_LINK_BYTES, (sizes[i] - 466) / 435 + 1);
-        assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_OK);
+        assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_OK);
         assert_true(sr_bytes_equal((struct sr_bytes){back.data, back.size}, name));
         for (size_t at = 0; at < links.size; at += 1 + links.size / 200) {
             buf.data[at] ^= 1;
-            assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_CORRUPT);
+            assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_CORRUPT);
             buf.data[at] ^= 1;
         }
         links.size -= SR_LINK_BYTES;
-        assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_CORRUPT);
+        assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_CORRUPT);
         links.data += SR_LINK_BYTES;
-        assert_int_equal(sr_key_decode(other, links, encrypted, &back, NULL), SR_CORRUPT);
+        assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_CORRUPT);
         sr_buf_close(&buf);
         sr_buf_close(&back);
     }
@@ -169,7 +169,7 @@ static void both_ways_compute_the_same(void **state)
             uint8_t back[SR_SHORT_NAME_BYTES_MAX];
             size_t size = 0;
             assert_int_equal(
-                sr_key_encode(codecs[c], names[i].bytes, names[i].size, encrypted_name),
+                sr_name_encrypt(codecs[c], names[i].bytes, names[i].size, encrypted_name),
                 names[i].encrypted_name_size);
             assert_memory_equal(encrypted_name, names[i].encrypted_name,
                                 names[i].encrypted_name_size);
@@ -198,10 +198,10 @@ static void the_cipher_is_aes(void **state)
         aes_iv[i] = (uint8_t)(i * 0x11); /* the empty name is a block of zeros */
     }
     for (size_t c = 0; c < codec_count; c++) {
-        struct sr_keycodec *codec = sr_keycodec_from(aes_key, aes_iv, c == 1);
-        assert_int_equal(sr_key_encode(codec, (const uint8_t *)"", 0, encrypted_name), 16);
+        struct sr_name_cipher *codec = sr_name_cipher_from_key(aes_key, aes_iv, c == 1);
+        assert_int_equal(sr_name_encrypt(codec, (const uint8_t *)"", 0, encrypted_name), 16);
         assert_memory_equal(encrypted_name, expected, 16);
-        sr_keycodec_free(codec);
+        sr_name_cipher_free(codec);
     }
 }
 
@@ -221,7 +221,7 @@ static void names_order_as_memcmp(void **state)
             int expected = sr_bytes_compare((struct sr_bytes){a->bytes, a->size},
                                             (struct sr_bytes){b->bytes, b->size});
             for (size_t c = 0; c < codec_count; c++) {
-                int order = sr_key_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
+                int order = sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
                                            b->encrypted_name, b->encrypted_name_size + 8);
                 wrong += sign(order) != sign(expected);
             }
@@ -244,7 +244,7 @@ static void equal_names_order_by_suffix(void **state)
         sr_put_u64(a + size - 8, x);
         sr_put_u64(b + size - 8, y);
         for (size_t c = 0; c < codec_count; c++) {
-            assert_int_equal(sign(sr_key_compare(codecs[c], a, size, b, size)), (x > y) - (x < y));
+            assert_int_equal(sign(sr_name_compare(codecs[c], a, size, b, size)), (x > y) - (x < y));
         }
     }
 }
@@ -266,8 +266,8 @@ static void garbage_has_an_order_too(void **state)
     for (size_t i = 0; i < COUNT; i++) {
         for (size_t k = 0; k < COUNT; k++) {
             order[i][k] = sign(
-                sr_key_compare(codecs[codec_count - 1], bytes[i], sizes[i], bytes[k], sizes[k]));
-            assert_int_equal(order[i][k], sign(sr_key_compare(codecs[0], bytes[i], sizes[i],
+                sr_name_compare(codecs[codec_count - 1], bytes[i], sizes[i], bytes[k], sizes[k]));
+            assert_int_equal(order[i][k], sign(sr_name_compare(codecs[0], bytes[i], sizes[i],
                                                               bytes[k], sizes[k])));
         }
     }
@@ -295,7 +295,7 @@ static void what_is_no_name_does_not_decode(void **state)
         int status = decode(codecs[0], encrypted_name, encrypted_name_size, out, &size, &err);
         if (status == SR_OK) { /* then it must be another name's one encoding */
             uint8_t again[SR_ENCRYPTED_NAME_BYTES_MAX];
-            assert_int_equal(sr_key_encode(codecs[0], out, size, again), encrypted_name_size);
+            assert_int_equal(sr_name_encrypt(codecs[0], out, size, again), encrypted_name_size);
             assert_memory_equal(again, encrypted_name, encrypted_name_size);
         } else {
             assert_int_equal(status, SR_CORRUPT);
@@ -324,7 +324,7 @@ static void *compare_in_a_thread(void *arg)
         int expected = sr_bytes_compare((struct sr_bytes){a->bytes, a->size},
                                         (struct sr_bytes){b->bytes, b->size});
         for (size_t c = 0; c < codec_count; c++) {
-            *wrong += sign(sr_key_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
+            *wrong += sign(sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
                                           b->encrypted_name, b->encrypted_name_size + 8)) !=
                       sign(expected);
         }
@@ -356,7 +356,7 @@ static void cost_of_a_comparison(void **state)
         uint64_t start = sr_clock_monotonic_ns();
         for (size_t i = 0; i < 200000; i++) {
             const struct name *b = &names[i % name_count];
-            sum += sr_key_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
+            sum += sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
                                   b->encrypted_name, b->encrypted_name_size + 8);
         }
         uint64_t each = (sr_clock_monotonic_ns() - start) / 200000;

@@ -96,18 +96,18 @@ struct nonces {
 };
 
 /* Encrypt the next log frame and the next database value in a copy of this process. */
-static void encrypt_in_a_copy(struct sr_sealer *log, struct nonces *ret)
+static void encrypt_in_a_copy(struct sr_aead *log, struct nonces *ret)
 {
     pid_t child = fork();
     if (child == 0) {
         struct sr_raftlog_frame frame = {.body = 1};
         struct sr_buf value = {0};
         uint8_t out[SR_RAFTLOG_SECTOR];
-        uint8_t tag[SR_SEAL_TAG_BYTES];
+        uint8_t tag[SR_AEAD_TAG_BYTES];
         struct sr_bytes plain = {zeros, 1};
-        bool ok = sr_raftlog_frame_seal(log, (struct sr_raftlog_place){0}, &frame, plain, out, tag,
+        bool ok = sr_raftlog_frame_encrypt(log, (struct sr_raftlog_place){0}, &frame, plain, out, tag,
                                         &err) == SR_OK &&
-                  sr_sealed_value_make(&fixture.store->lmdb, NULL, SR_DOMAIN_META, plain, plain,
+                  sr_value_encrypt(&fixture.store->lmdb, NULL, SR_DOMAIN_META, plain, plain,
                                        &value, &err) == SR_OK;
         *ret = (struct nonces){frame.counter, ok ? sr_get_u64(value.data + 4) : 0};
         _exit(ok ? 0 : 1);
@@ -122,12 +122,12 @@ static void two_copies_of_a_process_use_different_nonces(void **state)
     (void)state;
     struct nonces *copies =
         mmap(NULL, 2 * sizeof(*copies), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    struct sr_sealer *log = sr_sealer_new(zeros);
+    struct sr_aead *log = sr_aead_new(zeros);
     encrypt_in_a_copy(log, &copies[0]);
     encrypt_in_a_copy(log, &copies[1]);
     assert_int_not_equal(copies[0].frame, copies[1].frame);
     assert_int_not_equal(copies[0].value, copies[1].value);
-    sr_sealer_free(log);
+    sr_aead_free(log);
     assert_int_equal(munmap(copies, 2 * sizeof(*copies)), 0);
 }
 
@@ -139,8 +139,8 @@ static void the_name_cipher_can_be_limited_to_openssl(void **state)
     fixture_publish(&fixture);
     fixture_flush(&fixture);
     fixture_index(&fixture);
-    assert_int_equal(fixture.store->lmdb.codec->native, sr_keycodec_native_possible());
-    sr_keycodec_use_only_openssl();
+    assert_int_equal(fixture.store->lmdb.codec->native, sr_name_cipher_native_supported());
+    sr_name_cipher_use_only_openssl();
     fixture_reopen(&fixture);
     assert_false(fixture.store->lmdb.codec->native);
     fixture_ok(

@@ -218,7 +218,7 @@ static void a_version_that_both_tables_lack_is_found(void **state)
 
     (void)state;
     idx_key.encrypted_name_size =
-        sr_key_encode(lmdb->codec, (const uint8_t *)"key/000", 7, idx_key.bytes);
+        sr_name_encrypt(lmdb->codec, (const uint8_t *)"key/000", 7, idx_key.bytes);
     sr_idx_key_set_revision(&idx_key, 2);
     sr_log_key_pack(log_key, 2, 0, 0);
     delete_row(lmdb->idx, sr_idx_key_val(&idx_key));
@@ -241,7 +241,7 @@ static void a_removed_link_is_found(void **state)
     fixture_flush(&fixture);
     fixture_ok(sr_store_index_rest(fixture.store, &err), &err);
     fixture_ok(scrub_by_pages(), &err);
-    (void)sr_key_encode_links(lmdb->codec, (struct sr_bytes){key, sizeof(key)}, &links, row.bytes);
+    (void)sr_name_encrypt_links(lmdb->codec, (struct sr_bytes){key, sizeof(key)}, &links, row.bytes);
     memcpy(row.bytes, links.data, SR_LINK_BYTES);
     sr_buf_close(&links);
     row.encrypted_name_size = SR_LINK_BYTES;

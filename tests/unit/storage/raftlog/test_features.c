@@ -28,13 +28,13 @@ static int open_with(const char *magic, size_t at, uint8_t value, struct sr_err 
 {
     struct sr_raftlog_identity who = identity();
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
-    struct sr_sealer *sealer = NULL;
-    struct sr_sealer *decryptor = NULL;
+    struct sr_aead *sealer = NULL;
+    struct sr_aead *decryptor = NULL;
     sr_check(sr_raftlog_epoch_new(&who, magic, preamble, &sealer, err) == SR_OK);
-    sr_sealer_free(sealer);
+    sr_aead_free(sealer);
     preamble[at] = value;
     int status = sr_raftlog_epoch_open(&who, magic, preamble, &decryptor, err);
-    sr_sealer_free(decryptor);
+    sr_aead_free(decryptor);
     return status;
 }
 
@@ -59,24 +59,24 @@ static void a_segment_of_a_later_version(void **state)
     struct sr_raftlog_identity who = identity();
     struct sr_raftlog_segment_header header = {.number = 7, .next_index = 9, .size = 4096};
     struct sr_raftlog_segment_header found;
-    struct sr_sealer *sealer = NULL;
-    struct sr_sealer *decryptor = NULL;
+    struct sr_aead *sealer = NULL;
+    struct sr_aead *decryptor = NULL;
     uint8_t sector[SR_RAFTLOG_SECTOR];
     struct sr_err err;
     assert_int_equal(
         sr_raftlog_epoch_new(&who, SR_RAFTLOG_MAGIC_SEGMENT, header.preamble, &sealer, &err),
         SR_OK);
     header.preamble[COMPATIBLE_AT] = 0x02;
-    assert_int_equal(sr_raftlog_segment_header_seal(&header, sealer, sector, &err), SR_OK);
-    assert_int_equal(sr_raftlog_segment_header_open(&who, sector, &found, &decryptor, &err), SR_OK);
+    assert_int_equal(sr_raftlog_segment_header_encrypt(&header, sealer, sector, &err), SR_OK);
+    assert_int_equal(sr_raftlog_segment_header_decrypt(&who, sector, &found, &decryptor, &err), SR_OK);
     assert_int_equal(found.number, 7);
     assert_int_equal(found.next_index, 9);
     assert_int_equal(found.preamble[COMPATIBLE_AT], 0x02);
-    sr_sealer_free(decryptor);
+    sr_aead_free(decryptor);
     sector[COMPATIBLE_AT] ^= 0x01; /* but only its writer can say so */
-    assert_int_equal(sr_raftlog_segment_header_open(&who, sector, &found, &decryptor, &err),
+    assert_int_equal(sr_raftlog_segment_header_decrypt(&who, sector, &found, &decryptor, &err),
                      SR_CORRUPT);
-    sr_sealer_free(sealer);
+    sr_aead_free(sealer);
 }
 
 int main(void)

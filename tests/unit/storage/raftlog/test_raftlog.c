@@ -328,17 +328,17 @@ static void only_what_a_former_key_sealed_has_to_go(void **state)
     set_term(log, &model, 1, 1);
     for (int i = 0; i < 50; i++) {
         if (i == 20) {
-            assert_int_equal(sr_raftlog_last_of_former_keys(log), 0);
+            assert_int_equal(sr_raftlog_last_retired_key_index(log), 0);
             fx_rotate();
         }
         fx_append(log, &model, 1500);
         sync_log(log);
     }
-    assert_int_equal(sr_raftlog_last_of_former_keys(log), 20);
+    assert_int_equal(sr_raftlog_last_retired_key_index(log), 20);
     assert_int_equal(sr_raftlog_release(log, 19, UINT64_MAX, &err), SR_OK);
-    assert_int_equal(sr_raftlog_reseal(log, &err), SR_AGAIN);
+    assert_int_equal(sr_raftlog_reencrypt(log, &err), SR_AGAIN);
     assert_int_equal(sr_raftlog_release(log, 20, UINT64_MAX, &err), SR_OK);
-    assert_int_equal(sr_raftlog_reseal(log, &err), SR_OK);
+    assert_int_equal(sr_raftlog_reencrypt(log, &err), SR_OK);
     sr_raftlog_close(log);
 }
 

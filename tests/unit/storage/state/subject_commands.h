@@ -47,16 +47,16 @@ static inline Strongroom__Command *erase(const char *subject)
 static inline const Strongroom__Command *sealed(struct fixture *fixture,
                                                 Strongroom__Command *command)
 {
-    struct sr_subject_sealer *sealer = sr_subject_sealer_new(fixture->store);
+    struct sr_subject_encryptor *sealer = sr_subject_encryptor_new(fixture->store);
     struct sr_buf packed = {0};
     struct sr_err err = {0};
-    assert_int_equal(sr_subject_command_seal(sealer, command, NULL, 0), SR_API_NONE);
+    assert_int_equal(sr_subject_command_encrypt(sealer, command, NULL, 0), SR_API_NONE);
     assert_int_equal(sr_command_pack(command, &packed), SR_API_NONE);
     uint8_t *kept = memcpy(commands_alloc(packed.size), packed.data, packed.size);
     const Strongroom__Command *copy =
         sr_command_unpack(&commands_arena, (struct sr_bytes){kept, packed.size}, &err);
     sr_buf_close(&packed);
-    sr_subject_sealer_free(sealer);
+    sr_subject_encryptor_free(sealer);
     return copy;
 }
 

@@ -253,7 +253,7 @@ static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind k
     for (size_t i = 0; i < BLOCKS; i++) {
         struct sr_buf sealed = {0};
         sr_put_u64(keys[i], blocks[i].end.number);
-        fixture_ok(sr_sealed_value_make(lmdb, writing, SR_DOMAIN_AUDIT,
+        fixture_ok(sr_value_encrypt(lmdb, writing, SR_DOMAIN_AUDIT,
                                         (struct sr_bytes){keys[i], 8}, rows[i], &sealed, err),
                    err);
         rows[i] = copy_of(sealed.data, sealed.size);
@@ -269,7 +269,7 @@ static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind k
                     mdb_put(writing, lmdb->audit, &(MDB_val){8, keys[i]}, &value, 0) == 0);
     }
     assert_int_equal(mdb_txn_commit(writing), 0);
-    sr_sealed_value_end(lmdb, true);
+    sr_value_txn_end(lmdb, true);
 
     struct sr_scrub scrub = {0};
     uint64_t slice_bytes = draw(2) == 0 ? 1 : 1000000;

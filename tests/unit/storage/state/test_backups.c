@@ -82,12 +82,12 @@ static void after_a_removal_there_is_another_secret(void **state)
     assert_true(sr_backup_is_own_signer(record, before->public_key));
     assert_true(sr_backup_is_own_signer(record, secret->public_key));
     assert_false(sr_backup_is_own_signer(record, before->kek));
-    assert_false(sr_backup_can_open(record, record->entry[0]));
+    assert_false(sr_backup_can_decrypt(record, record->entry[0]));
     strongroom__offsite_record__free_unpacked(record, NULL);
     applied(fixture, claim("a", FULL, 5, 78));
     applied(fixture, complete(2, 10));
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_true(sr_backup_can_open(record, record->entry[1]));
+    assert_true(sr_backup_can_decrypt(record, record->entry[1]));
     strongroom__offsite_record__free_unpacked(record, NULL);
     sr_backup_secret_free(before);
     sr_backup_secret_free(secret);
