@@ -139,25 +139,25 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
                       const atomic_bool *cancelled)
 {
     struct sr_err err = {0};
-    struct sr_kek_source source = sr_config_kek(config);
-    struct sr_keks *keks = NULL;
+    struct sr_master_key_source source = sr_config_master_key(config);
+    struct sr_master_keys *master_keys = NULL;
     struct sr_datadir dir = {.lock_fd = -1};
     int status = check_directory(config, &dir, &err);
     int found = status == SR_OK || status == SR_NOT_FOUND ? 0 : report(first, "data_dir", err.text);
     if (depth < SR_PREFLIGHT_MASTER_KEY) {
         return found;
     }
-    if (sr_keks_get(&source, cancelled, &keks, &err) != SR_OK) {
+    if (sr_master_keys_load(&source, cancelled, &master_keys, &err) != SR_OK) {
         return cancelled != NULL && *cancelled ? found
                                                : found + report(first, "master key", err.text);
     }
     char path[PATH_MAX];
     snprintf(path, sizeof(path), "%s/keyring", config->data_dir);
     if (status == SR_OK &&
-        sr_keyring_unlock(path, keks, dir.cluster_id, dir.member_id, &dir.keyring, &err) != SR_OK) {
-        found += report(first, sr_kek_setting(&source), err.text);
+        sr_keyring_unlock(path, master_keys, dir.cluster_id, dir.member_id, &dir.keyring, &err) != SR_OK) {
+        found += report(first, sr_master_key_setting(&source), err.text);
     }
-    sr_keks_free(keks);
+    sr_master_keys_free(master_keys);
     if (dir.keyring != NULL && depth == SR_PREFLIGHT_STORAGE && !sr_datadir_is_locked(dir.path) &&
         sr_storage_check(config, &dir, &err) != SR_OK) {
         found += report(first, "data_dir", err.text);

@@ -43,7 +43,7 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
     static struct sr_survivor node; /* large */
     uint64_t bytes = 0;
     sr_place_act_as_owner(config->data_dir, config->kek_file);
-    int status = sr_survivor_open_in_place(config->data_dir, sr_config_kek(config), &node, err);
+    int status = sr_survivor_open_in_place(config->data_dir, sr_config_master_key(config), &node, err);
     if (status == SR_OK) {
         output_result(NULL, "log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",
                       node.log_state.first_index, node.log_state.last_index, node.last_term);

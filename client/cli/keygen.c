@@ -24,11 +24,11 @@
 #include "client/cli/output.h"
 #include "storage/keys/archive_key.h"
 
-#define KEK_BYTES 32
+#define MASTER_KEY_BYTES 32
 
-struct kek {
-    uint8_t bytes[KEK_BYTES];
-    char text[2 * KEK_BYTES + 1]; /* hexadecimal, and a newline instead of the 0 */
+struct master_key {
+    uint8_t bytes[MASTER_KEY_BYTES];
+    char text[2 * MASTER_KEY_BYTES + 1]; /* hexadecimal, and a newline instead of the 0 */
 };
 
 static void print_help(void)
@@ -48,21 +48,21 @@ static void print_help(void)
           stdout);
 }
 
-static int draw_kek(struct kek *kek, struct sr_err *err)
+static int generate_master_key(struct master_key *master_key, struct sr_err *err)
 {
     size_t used = 0;
-    while (used < KEK_BYTES) {
-        ssize_t n = getrandom(kek->bytes + used, KEK_BYTES - used, 0);
+    while (used < MASTER_KEY_BYTES) {
+        ssize_t n = getrandom(master_key->bytes + used, MASTER_KEY_BYTES - used, 0);
         if (n < 0 && errno != EINTR) {
             return sr_err_errno(err, SR_CRYPTO, errno, "no random numbers");
         }
         used += n > 0 ? (size_t)n : 0;
     }
     static const char digits[] = "0123456789abcdef";
-    char *text = kek->text;
-    for (size_t i = 0; i < KEK_BYTES; i++) {
-        *text++ = digits[kek->bytes[i] >> 4];
-        *text++ = digits[kek->bytes[i] & 15];
+    char *text = master_key->text;
+    for (size_t i = 0; i < MASTER_KEY_BYTES; i++) {
+        *text++ = digits[master_key->bytes[i] >> 4];
+        *text++ = digits[master_key->bytes[i] & 15];
     }
     *text = '\n';
     return SR_OK;
@@ -70,16 +70,16 @@ static int draw_kek(struct kek *kek, struct sr_err *err)
 
 int keygen_master(const char *path, struct sr_err *err)
 {
-    struct kek *kek = sr_secret_alloc(sizeof(*kek));
-    int status = draw_kek(kek, err);
+    struct master_key *master_key = sr_secret_alloc(sizeof(*master_key));
+    int status = generate_master_key(master_key, err);
     if (status == SR_OK) {
-        status = sr_newfile_write(path, 0400, kek->text, sizeof(kek->text), err);
+        status = sr_newfile_write(path, 0400, master_key->text, sizeof(master_key->text), err);
     }
-    sr_secret_free(kek, sizeof(*kek));
+    sr_secret_free(master_key, sizeof(*master_key));
     return status;
 }
 
-static int write_kek(const char *path)
+static int write_master_key(const char *path)
 {
     struct sr_err err = {0};
     if (keygen_master(path, &err) != SR_OK) {
@@ -94,8 +94,8 @@ static int write_kek(const char *path)
 
 /* The two lines that are written. They live in secret memory. */
 struct recovery_texts {
-    char private_half[SR_RECOVERY_TEXT_CHARS_MAX + 1];
-    char public_half[SR_RECOVERY_TEXT_CHARS_MAX + 1];
+    char private_key[SR_RECOVERY_TEXT_CHARS_MAX + 1];
+    char public_key[SR_RECOVERY_TEXT_CHARS_MAX + 1];
 };
 
 /* This does not use stdio, which would keep a copy in its buffer. */
@@ -134,11 +134,11 @@ static int make_texts(struct recovery_texts *texts, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    sr_recovery_private_format(key, texts->private_half);
-    sr_recovery_public_format(&key->public_half, texts->public_half);
+    sr_recovery_private_format(key, texts->private_key);
+    sr_recovery_public_format(&key->public_half, texts->public_key);
     sr_recovery_private_free(key);
-    end_line(texts->private_half);
-    end_line(texts->public_half);
+    end_line(texts->private_key);
+    end_line(texts->public_key);
     return SR_OK;
 }
 
@@ -151,12 +151,12 @@ static int write_texts(const char *path, struct recovery_texts *texts, struct sr
     if (status != SR_OK) {
         return status;
     }
-    status = sr_newfile_write(path, 0444, texts->public_half, strlen(texts->public_half), err);
+    status = sr_newfile_write(path, 0444, texts->public_key, strlen(texts->public_key), err);
     if (status != SR_OK) {
         return status;
     }
-    status = output_is_json() ? print_private_json(texts->private_half, err)
-                              : print_private(texts->private_half, err);
+    status = output_is_json() ? print_private_json(texts->private_key, err)
+                              : print_private(texts->private_key, err);
     if (status != SR_OK) {
         (void)unlink(path);
     }
@@ -168,11 +168,11 @@ int keygen_recovery(const char *private_path, const char *public_path, struct sr
     struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
     int status = make_texts(texts, err);
     if (status == SR_OK) {
-        status = sr_newfile_write(private_path, 0400, texts->private_half,
-                                  strlen(texts->private_half), err);
+        status = sr_newfile_write(private_path, 0400, texts->private_key,
+                                  strlen(texts->private_key), err);
     }
     if (status == SR_OK) {
-        status = sr_newfile_write(public_path, 0444, texts->public_half, strlen(texts->public_half),
+        status = sr_newfile_write(public_path, 0444, texts->public_key, strlen(texts->public_key),
                                   err);
     }
     sr_secret_free(texts, sizeof(*texts));
@@ -240,5 +240,5 @@ int command_keygen(int argc, char **argv)
     if (recovery) {
         return write_recovery(path != NULL ? path : "recovery.pub");
     }
-    return write_kek(path != NULL ? path : "kek");
+    return write_master_key(path != NULL ? path : "kek");
 }

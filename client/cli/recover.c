@@ -26,7 +26,7 @@ struct recover {
     const char *config_path;
     struct sr_config *config;
     char *dirs[SR_MEMBERS_MAX];
-    struct sr_kek_source keks[SR_MEMBERS_MAX];
+    struct sr_master_key_source master_keys[SR_MEMBERS_MAX];
     struct sr_survivor survivors[SR_MEMBERS_MAX];
     size_t named;  /* how many survivors the command line names */
     size_t opened; /* how many of them must be closed */
@@ -116,7 +116,7 @@ static int open_survivors(struct recover *recover)
         char copy[PATH_MAX + 32];
         snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->place.work, i);
         recover->opened = i + 1; /* it must be closed even if it cannot be opened */
-        int status = sr_survivor_open(recover->dirs[i], recover->keks[i], copy,
+        int status = sr_survivor_open(recover->dirs[i], recover->master_keys[i], copy,
                                       &recover->survivors[i], &recover->err);
         if (status != SR_OK) {
             return status;
@@ -228,9 +228,9 @@ static int add_survivor(struct recover *recover, char *text)
     }
     *equals = '\0';
     recover->dirs[recover->named] = text;
-    recover->keks[recover->named++] =
-        command != NULL ? (struct sr_kek_source){.command = command + strlen(mark)}
-                        : (struct sr_kek_source){.file = equals + 1};
+    recover->master_keys[recover->named++] =
+        command != NULL ? (struct sr_master_key_source){.command = command + strlen(mark)}
+                        : (struct sr_master_key_source){.file = equals + 1};
     return EXIT_DONE;
 }
 

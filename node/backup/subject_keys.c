@@ -46,7 +46,7 @@ static int begin_round(struct round *round, struct sr_err *err)
     round->wanted.lineage = round->erasure_state->lineage;
     round->wanted.cluster_id = context->cluster_id;
     round->wanted.key_tag = (uint64_t)sr_get_u32(context->keys) << 32 |
-                            (sr_get_u32(key) ^ sr_get_u32(round->secret->kek_id));
+                            (sr_get_u32(key) ^ sr_get_u32(round->secret->wrapping_key_id));
     sr_secret_wipe(key, sizeof(key));
     sr_subject_keys_name(&round->wanted);
     status = round->keeper->probed ? SR_OK : sr_target_probe(round->place, false, err);

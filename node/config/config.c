@@ -157,7 +157,7 @@ const struct sr_config_member *sr_config_self(const struct sr_config *config)
     sr_check_failed("a valid configuration has its own node", __FILE__, __LINE__);
 }
 
-struct sr_kek_source sr_config_kek(const struct sr_config *config)
+struct sr_master_key_source sr_config_master_key(const struct sr_config *config)
 {
-    return (struct sr_kek_source){config->kek_file, config->kek_command, config->kek_credential};
+    return (struct sr_master_key_source){config->kek_file, config->kek_command, config->kek_credential};
 }

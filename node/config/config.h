@@ -39,7 +39,7 @@ struct sr_config {
     char *name; /* this node's own; one of cluster.members has it */
     char *data_dir;
     uint64_t memory_limit_bytes; /* 0, the default: that of the cgroup or the machine */
-    char *kek_file;              /* exactly one of these three is not NULL: see sr_config_kek */
+    char *kek_file;              /* exactly one of these three is not NULL: see sr_config_master_key */
     char *kek_command;
     char *kek_credential;
     struct { /* when keys change by themselves; 0: never */
@@ -167,7 +167,7 @@ void sr_config_set_members(struct sr_config *config, struct sr_config_member *me
 /* How many client loops to run: client.loops, or one for two cores when that is 0; at most @max. */
 unsigned sr_config_client_loops(const struct sr_config *config, unsigned max);
 /* Where the master key comes from. The texts belong to @config. */
-struct sr_kek_source sr_config_kek(const struct sr_config *config);
+struct sr_master_key_source sr_config_master_key(const struct sr_config *config);
 /* This node's own entry. */
 const struct sr_config_member *sr_config_self(const struct sr_config *config);
 

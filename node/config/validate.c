@@ -74,20 +74,20 @@ static int check_path(const struct sr_config_source *source, const char *path, c
     return text[0] == '/' ? SR_OK : sr_config_refuse(source, err, path, "must be an absolute path");
 }
 
-static int check_kek(const struct sr_config_source *source, const struct sr_config *config,
+static int check_master_key(const struct sr_config_source *source, const struct sr_config *config,
                      struct sr_err *err)
 {
-    struct sr_kek_source kek = sr_config_kek(config);
-    int given = (kek.file != NULL) + (kek.command != NULL) + (kek.credential != NULL);
+    struct sr_master_key_source master_key = sr_config_master_key(config);
+    int given = (master_key.file != NULL) + (master_key.command != NULL) + (master_key.credential != NULL);
     if (given != 1) {
-        return sr_config_refuse(source, err, sr_kek_setting(&kek),
+        return sr_config_refuse(source, err, sr_master_key_setting(&master_key),
                                 "%s one of kek_file, kek_command and kek_credential",
                                 given == 0 ? "missing: give" : "give only");
     }
-    if (kek.credential != NULL && strchr(kek.credential, '/') != NULL) {
+    if (master_key.credential != NULL && strchr(master_key.credential, '/') != NULL) {
         return sr_config_refuse(source, err, "kek_credential", "must be a name, not a path");
     }
-    return kek.file == NULL ? SR_OK : check_path(source, "kek_file", kek.file, err);
+    return master_key.file == NULL ? SR_OK : check_path(source, "kek_file", master_key.file, err);
 }
 
 static int check_tls(const struct sr_config_source *source, const char *section,
@@ -298,7 +298,7 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
                        struct sr_err *err)
 {
     if (check_name(source, "name", config->name, err) ||
-        check_path(source, "data_dir", config->data_dir, err) || check_kek(source, config, err) ||
+        check_path(source, "data_dir", config->data_dir, err) || check_master_key(source, config, err) ||
         check_cluster(source, config, err) || check_ports(source, config, err) ||
         check_places(source, config, err) || sr_config_validate_erasure(source, config, err)) {
         return SR_INVALID;

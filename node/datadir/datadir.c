@@ -129,14 +129,14 @@ static int take_identity(struct sr_datadir *dir, const struct sr_config *config,
 
 /* A directory without a format file: it is new, or its creation was interrupted. */
 static int initialize(struct sr_datadir *dir, const struct sr_config *config,
-                      const char *keyring_path, const uint8_t *kek, struct sr_err *err)
+                      const char *keyring_path, const uint8_t *master_key, struct sr_err *err)
 {
     int status = take_identity(dir, config, err);
     if (status == SR_OK && unlink(keyring_path) != 0 && errno != ENOENT) {
         return sr_err_errno(err, SR_IO, errno, "remove %s", keyring_path);
     }
     if (status == SR_OK) {
-        status = sr_keyring_create(keyring_path, kek, dir->cluster_id, dir->member_id, err);
+        status = sr_keyring_create(keyring_path, master_key, dir->cluster_id, dir->member_id, err);
     }
     return status != SR_OK ? status : sr_format_write(dir, err);
 }
@@ -175,20 +175,20 @@ static int inspect(struct sr_datadir *dir, const struct sr_config *config, struc
 
 static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
-    struct sr_kek_source source = sr_config_kek(config);
+    struct sr_master_key_source source = sr_config_master_key(config);
     char path[PATH_MAX];
-    struct sr_keks *keks = NULL;
+    struct sr_master_keys *master_keys = NULL;
     int status = join_path(path, dir->path, "keyring", err);
     if (status != SR_OK) {
         return status;
     }
-    status = sr_keks_get(&source, NULL, &keks, err);
+    status = sr_master_keys_load(&source, NULL, &master_keys, err);
     if (status != SR_OK) {
         return status;
     }
     status = inspect(dir, config, err);
     if (status == SR_NOT_FOUND) {
-        status = initialize(dir, config, path, keks->keys[0], err);
+        status = initialize(dir, config, path, master_keys->keys[0], err);
     } else if (status == SR_OK) {
         status = complete_format(dir, err);
     }
@@ -197,9 +197,9 @@ static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, 
     /* Otherwise a directory that loses its data could start again under the same incarnation. */
     status = status == SR_OK ? sr_bootstrap_file_remove(dir->path, err) : status;
     if (status == SR_OK) {
-        status = sr_keyring_unlock(path, keks, dir->cluster_id, dir->member_id, &dir->keyring, err);
+        status = sr_keyring_unlock(path, master_keys, dir->cluster_id, dir->member_id, &dir->keyring, err);
     }
-    sr_keks_free(keks);
+    sr_master_keys_free(master_keys);
     return status;
 }
 

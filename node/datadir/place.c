@@ -97,20 +97,20 @@ static bool is_parent_closed(const char *path)
            access(parent, W_OK) != 0;
 }
 
-static void find_owner(struct sr_place *place, const char *kek_file)
+static void find_owner(struct sr_place *place, const char *master_key_file)
 {
     struct stat info;
     bool is_there = stat(place->path, &info) == 0;
     place->owner = geteuid();
     place->group = getegid();
     place->mode = is_there ? info.st_mode & 07777 : 0700;
-    if (is_there || (kek_file != NULL && stat(kek_file, &info) == 0)) {
+    if (is_there || (master_key_file != NULL && stat(master_key_file, &info) == 0)) {
         place->owner = info.st_uid;
         place->group = info.st_gid;
     }
 }
 
-int sr_place_find(const char *data_dir, const char *kek_file, const char *doing,
+int sr_place_find(const char *data_dir, const char *master_key_file, const char *doing,
                   struct sr_place *ret, struct sr_err *err)
 {
     if (snprintf(ret->path, sizeof(ret->path), "%s", data_dir) >= (int)sizeof(ret->path)) {
@@ -122,7 +122,7 @@ int sr_place_find(const char *data_dir, const char *kek_file, const char *doing,
         return sr_err_prefix(err, "data_dir");
     }
     ret->is_mount = is_mounted(ret->path) || is_parent_closed(ret->path);
-    find_owner(ret, kek_file);
+    find_owner(ret, master_key_file);
     return snprintf(ret->work, sizeof(ret->work), ret->is_mount ? "%s/.%s" : "%s.%s", ret->path,
                     doing) < (int)sizeof(ret->work)
                ? SR_OK
@@ -340,12 +340,12 @@ int sr_place_make(const struct sr_place *place, struct sr_err *err)
     return sr_place_give(place, place->path, err);
 }
 
-void sr_place_act_as_owner(const char *data_dir, const char *kek_file)
+void sr_place_act_as_owner(const char *data_dir, const char *master_key_file)
 {
     struct stat dir;
     struct stat key;
-    if (geteuid() == 0 && stat(data_dir, &dir) == 0 && kek_file != NULL &&
-        stat(kek_file, &key) == 0 && dir.st_uid == key.st_uid && dir.st_uid != 0 &&
+    if (geteuid() == 0 && stat(data_dir, &dir) == 0 && master_key_file != NULL &&
+        stat(master_key_file, &key) == 0 && dir.st_uid == key.st_uid && dir.st_uid != 0 &&
         setgroups(0, NULL) == 0 && setegid(dir.st_gid) == 0) {
         (void)!seteuid(dir.st_uid); /* if it fails, root goes on as root */
     }

@@ -29,7 +29,7 @@ struct sr_place {
 
 /* Find out all this for @data_dir. @doing is part of the name of the work directory. SR_INVALID:
  * the path is too long, or its links form a circle. */
-int sr_place_find(const char *data_dir, const char *kek_file, const char *doing,
+int sr_place_find(const char *data_dir, const char *master_key_file, const char *doing,
                   struct sr_place *ret, struct sr_err *err);
 /* Whether a new data directory can go there. The place must be missing or empty. Only place->work
  * and what a file system makes by itself may be in it. SR_EXISTS, SR_IO. */
@@ -48,6 +48,6 @@ int sr_place_give(const struct sr_place *place, const char *path, struct sr_err 
 /* For a command that works on the data directory of a stopped node: go on as the directory's owner.
  * Then the node can read what the command writes. This does nothing if the command is not run by
  * root, or if the master key belongs to somebody else. */
-void sr_place_act_as_owner(const char *data_dir, const char *kek_file);
+void sr_place_act_as_owner(const char *data_dir, const char *master_key_file);
 
 #endif

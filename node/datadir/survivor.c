@@ -54,16 +54,16 @@ static int take_lock(struct sr_survivor *survivor, struct sr_err *err)
 static int open_keyring(struct sr_survivor *survivor, struct sr_err *err)
 {
     char path[PATH_MAX];
-    struct sr_keks *keks = NULL;
+    struct sr_master_keys *master_keys = NULL;
     int status = join_path(path, survivor->copy, "keyring", err);
     if (status == SR_OK) {
-        status = sr_keks_get(&survivor->kek, NULL, &keks, err);
+        status = sr_master_keys_load(&survivor->master_key, NULL, &master_keys, err);
     }
     if (status == SR_OK) {
-        status = sr_keyring_unlock(path, keks, survivor->cluster_id, survivor->member_id,
+        status = sr_keyring_unlock(path, master_keys, survivor->cluster_id, survivor->member_id,
                                    &survivor->keyring, err);
     }
-    sr_keks_free(keks);
+    sr_master_keys_free(master_keys);
     return status;
 }
 
@@ -155,10 +155,10 @@ static int look_at_log(struct sr_survivor *survivor, struct sr_err *err)
 }
 
 /* @copy is NULL: open it in place. */
-static int open_survivor(const char *dir, struct sr_kek_source kek, const char *copy,
+static int open_survivor(const char *dir, struct sr_master_key_source master_key, const char *copy,
                          struct sr_survivor *ret, struct sr_err *err)
 {
-    *ret = (struct sr_survivor){.dir = dir, .kek = kek, .lock_fd = -1};
+    *ret = (struct sr_survivor){.dir = dir, .master_key = master_key, .lock_fd = -1};
     int size = snprintf(ret->copy, sizeof(ret->copy), "%s", copy == NULL ? dir : copy);
     int status =
         size < (int)sizeof(ret->copy) ? SR_OK : sr_err_set(err, SR_INVALID, "too long a path");
@@ -183,16 +183,16 @@ static int open_survivor(const char *dir, struct sr_kek_source kek, const char *
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", dir);
 }
 
-int sr_survivor_open(const char *dir, struct sr_kek_source kek, const char *copy,
+int sr_survivor_open(const char *dir, struct sr_master_key_source master_key, const char *copy,
                      struct sr_survivor *ret, struct sr_err *err)
 {
-    return open_survivor(dir, kek, copy, ret, err);
+    return open_survivor(dir, master_key, copy, ret, err);
 }
 
-int sr_survivor_open_in_place(const char *dir, struct sr_kek_source kek, struct sr_survivor *ret,
+int sr_survivor_open_in_place(const char *dir, struct sr_master_key_source master_key, struct sr_survivor *ret,
                               struct sr_err *err)
 {
-    return open_survivor(dir, kek, NULL, ret, err);
+    return open_survivor(dir, master_key, NULL, ret, err);
 }
 
 void sr_survivor_close(struct sr_survivor *survivor)

@@ -14,7 +14,7 @@
 
 struct sr_survivor {
     const char *dir;          /* its data directory; borrowed */
-    struct sr_kek_source kek; /* its master key; borrowed */
+    struct sr_master_key_source master_key; /* its master key; borrowed */
     int lock_fd;              /* the lock of the original, which we hold; -1: none */
     char copy[PATH_MAX];
     struct sr_keyring *keyring;
@@ -33,11 +33,11 @@ struct sr_survivor {
 /* Lock @dir, so that no node starts on it. Copy it to @copy, which must not exist, and open the
  * copy. Close @ret in any case, also after an error. SR_REFUSED: a node runs on it. SR_KEY,
  * SR_CORRUPT, SR_IO, SR_NO_SPACE. */
-int sr_survivor_open(const char *dir, struct sr_kek_source kek, const char *copy,
+int sr_survivor_open(const char *dir, struct sr_master_key_source master_key, const char *copy,
                      struct sr_survivor *ret, struct sr_err *err);
 /* The same without a copy. This changes the directory as a start of the node would: a torn end of
  * the log is cut off. */
-int sr_survivor_open_in_place(const char *dir, struct sr_kek_source kek, struct sr_survivor *ret,
+int sr_survivor_open_in_place(const char *dir, struct sr_master_key_source master_key, struct sr_survivor *ret,
                               struct sr_err *err);
 /* The copy stays on disk. */
 void sr_survivor_close(struct sr_survivor *survivor);

@@ -18,10 +18,10 @@
 static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
                           const char *actor, struct sr_err *err)
 {
-    struct sr_keks *keks = NULL;
-    int status = sr_rotation_get_keks(rotation, &keks, err);
-    status = status == SR_OK ? sr_rotation_write(rotation, keks, change, actor, err) : status;
-    sr_keks_free(keks);
+    struct sr_master_keys *master_keys = NULL;
+    int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
+    status = status == SR_OK ? sr_rotation_write(rotation, master_keys, change, actor, err) : status;
+    sr_master_keys_free(master_keys);
     return status;
 }
 

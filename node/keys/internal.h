@@ -54,10 +54,10 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
 int sr_master_key_tend(struct sr_rotation *rotation, struct sr_err *err);
 /* Ask the source for the master keys. SR_KEY: also if none of them wraps the keyring. Free @ret in
  * any case. This and the next need `changing`. */
-int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err);
-int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
+int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err);
+int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys *master_keys,
                       enum sr_keyring_change change, const char *actor, struct sr_err *err);
-/* Fails as sr_rotation_get_keks. Takes `changing`. */
+/* Fails as sr_rotation_get_master_keys. Takes `changing`. */
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err);
 
 /* rotation.c */

@@ -43,19 +43,19 @@ static struct sr_key_info *add_key(struct sr_key_list *list, enum sr_key_kind ki
 static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
 {
     const struct sr_config *config = rotation->config;
-    struct sr_kek_source source = sr_config_kek(config);
+    struct sr_master_key_source source = sr_config_master_key(config);
     struct sr_keyring_facts facts;
     sr_keyring_facts(rotation->options.dir->keyring, &facts);
-    struct sr_key_info *key = add_key(list, SR_MASTER_KEY, sr_kek_setting(&source), &facts.kek);
+    struct sr_key_info *key = add_key(list, SR_MASTER_KEY, sr_master_key_setting(&source), &facts.master_key);
     key->due_ms = due_at(key->created_ms, config->keys.master_age_ms);
     key->obstacle = list->obstacles[SR_MASTER_KEY].text;
 
-    key = add_key(list, SR_DATA_KEY, "keyring", &facts.deks[facts.count - 1]);
+    key = add_key(list, SR_DATA_KEY, "keyring", &facts.data_keys[facts.count - 1]);
     key->due_ms = due_at(key->created_ms, spread(rotation, config->keys.data_age_ms));
     key->uses = sr_uses_count(rotation);
     bool is_reencrypted = sr_store_oldest_key(rotation->options.store) == key->id;
     for (size_t i = facts.count - 1; i-- > 0;) {
-        key = add_key(list, SR_DATA_KEY, "keyring", &facts.deks[i]);
+        key = add_key(list, SR_DATA_KEY, "keyring", &facts.data_keys[i]);
         key->percent = is_reencrypted ? 100 : atomic_load(&rotation->reencrypt.percent);
         key->state = is_reencrypted ? "retiring" : key->percent == 100 ? "waiting" : "resealing";
     }

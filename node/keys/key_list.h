@@ -30,7 +30,7 @@ struct sr_key_info {
     const char *obstacle; /* NULL or empty: none */
 };
 
-#define SR_KEYS_LISTED_MAX (2 + SR_DEKS_MAX + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
+#define SR_KEYS_LISTED_MAX (2 + SR_DATA_KEYS_MAX + SR_BACKUP_RETIRED_KEYS_MAX + SR_RECOVERY_KEYS_MAX)
 
 struct sr_key_list {
     const char *node;

@@ -10,28 +10,28 @@
 
 #define DAY_MS UINT64_C(86400000)
 
-static int ask_source(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
+static int ask_source(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err)
 {
-    struct sr_kek_source source = sr_config_kek(rotation->config);
-    return sr_keks_get(&source, &rotation->stop, ret, err);
+    struct sr_master_key_source source = sr_config_master_key(rotation->config);
+    return sr_master_keys_load(&source, &rotation->stop, ret, err);
 }
 
-int sr_rotation_get_keks(struct sr_rotation *rotation, struct sr_keks **ret, struct sr_err *err)
+int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret, struct sr_err *err)
 {
     size_t position = 0;
     int status = ask_source(rotation, ret, err);
     return status == SR_OK
-               ? sr_keyring_find_kek(rotation->options.dir->keyring, *ret, &position, err)
+               ? sr_keyring_find_master_key(rotation->options.dir->keyring, *ret, &position, err)
                : status;
 }
 
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
 {
-    struct sr_keks *keks = NULL;
+    struct sr_master_keys *master_keys = NULL;
     pthread_mutex_lock(&rotation->changing);
-    int status = sr_rotation_get_keks(rotation, &keks, err);
+    int status = sr_rotation_get_master_keys(rotation, &master_keys, err);
     pthread_mutex_unlock(&rotation->changing);
-    sr_keks_free(keks);
+    sr_master_keys_free(master_keys);
     return status;
 }
 
@@ -49,7 +49,7 @@ static int audit(struct sr_rotation *rotation, const char *operation, const char
                                              sr_api_error_text(error));
 }
 
-int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
+int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys *master_keys,
                       enum sr_keyring_change change, const char *actor, struct sr_err *err)
 {
     static const struct {
@@ -67,8 +67,8 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
     sr_keyring_facts(dir->keyring, &facts);
     const struct sr_key_facts *former =
         change == SR_KEYRING_REWRAP
-            ? &facts.kek
-            : &facts.deks[change == SR_KEYRING_ROTATE ? facts.count - 1 : 0];
+            ? &facts.master_key
+            : &facts.data_keys[change == SR_KEYRING_ROTATE ? facts.count - 1 : 0];
     (void)snprintf(detail, sizeof(detail), "kind=%s node=%s former=%s",
                    change == SR_KEYRING_REWRAP ? "master" : "data", rotation->config->name,
                    former->check);
@@ -77,7 +77,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_keks *keks,
     if (status != SR_OK) {
         return status;
     }
-    status = sr_keyring_change(dir->keyring, path, keks, change, err);
+    status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
     if (status == SR_OK) {
         sr_log(SR_LOG_INFO, "keys", names[change].done, "actor=\"%s\" former=%s", actor,
                former->check);
@@ -108,24 +108,24 @@ static int judge_same_key(struct sr_rotation *rotation, const char *actor, struc
 /* A source that makes a key each time would lock the node out. So it is asked twice. */
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    struct sr_keks *keks = NULL;
-    struct sr_keks *again = NULL;
+    struct sr_master_keys *master_keys = NULL;
+    struct sr_master_keys *again = NULL;
     size_t position = 0;
-    int status = ask_source(rotation, &keks, err);
+    int status = ask_source(rotation, &master_keys, err);
     if (status == SR_OK &&
-        sr_keyring_find_kek(rotation->options.dir->keyring, keks, &position, err) == SR_OK &&
+        sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err) == SR_OK &&
         position == 0) {
         status = judge_same_key(rotation, actor, err);
     } else if (status == SR_OK) {
         status = ask_source(rotation, &again, err);
         if (status == SR_OK) {
-            status = CRYPTO_memcmp(keks->keys[0], again->keys[0], SR_KEY_BYTES) == 0
-                         ? sr_rotation_write(rotation, keks, SR_KEYRING_REWRAP, actor, err)
+            status = CRYPTO_memcmp(master_keys->keys[0], again->keys[0], SR_KEY_BYTES) == 0
+                         ? sr_rotation_write(rotation, master_keys, SR_KEYRING_REWRAP, actor, err)
                          : sr_err_set(err, SR_KEY, "the source gives another master key each time");
         }
     }
-    sr_keks_free(keks);
-    sr_keks_free(again);
+    sr_master_keys_free(master_keys);
+    sr_master_keys_free(again);
     return status;
 }
 

@@ -35,7 +35,7 @@ static void add_keys(struct sr_manifest_draft *draft, const struct sr_archive_ke
     Strongroom__Manifest *manifest = &draft->manifest;
     sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (keyring->secret != NULL) {
-        manifest->archive_kek_id = lend(keyring->secret->kek_id, SR_KEY_ID_BYTES);
+        manifest->archive_kek_id = lend(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
     }
     for (size_t i = 0; i < keyring->recovery_count; i++) {
         draft->recovery_ids[i] = lend(keyring->recovery[i].id, SR_KEY_ID_BYTES);

@@ -55,19 +55,19 @@ static int join_path(char out[PATH_MAX], const char *dir, const char *name, stru
  * key that is forgotten at once. */
 static int make_keyring(struct test_run *test_run, struct sr_err *err)
 {
-    uint8_t kek[SR_KEY_BYTES];
-    sr_random_bytes(kek, sizeof(kek));
+    uint8_t master_key[SR_KEY_BYTES];
+    sr_random_bytes(master_key, sizeof(master_key));
     sr_random_bytes(&test_run->cluster_id, sizeof(test_run->cluster_id));
     sr_random_bytes(&test_run->member_id, sizeof(test_run->member_id));
     test_run->cluster_id |= 1;
     test_run->member_id |= 1;
     int status =
-        sr_keyring_create(test_run->keyring_path, kek, test_run->cluster_id, test_run->member_id, err);
+        sr_keyring_create(test_run->keyring_path, master_key, test_run->cluster_id, test_run->member_id, err);
     if (status == SR_OK) {
-        status = sr_keyring_open(test_run->keyring_path, kek, test_run->cluster_id,
+        status = sr_keyring_open(test_run->keyring_path, master_key, test_run->cluster_id,
                                  test_run->member_id, &test_run->keyring, err);
     }
-    explicit_bzero(kek, sizeof(kek));
+    explicit_bzero(master_key, sizeof(master_key));
     return status;
 }
 

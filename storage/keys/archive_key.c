@@ -24,9 +24,9 @@
 #include "storage/keys/hkdf.h"
 #include "storage/keys/seal.h"
 
-#define KEK_LABEL      "strongroom archive key 1"
+#define WRAPPING_KEY_LABEL      "strongroom archive key 1"
 #define RECOVERY_LABEL "strongroom recovery 1"
-#define KEK_ID_LABEL   "strongroom archive kek id"
+#define WRAPPING_KEY_ID_LABEL   "strongroom archive kek id"
 
 enum { FOR_CLUSTER = 'K', FOR_RECOVERY = 'R' };
 
@@ -43,17 +43,17 @@ int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
     struct sr_backup_secret *secret = sr_secret_alloc(sizeof(*secret));
     uint8_t id[SR_KEY_BYTES];
     memcpy(secret->signing_seed, packed, SR_SIGNING_BYTES);
-    memcpy(secret->kek, packed + SR_SIGNING_BYTES, SR_KEY_BYTES);
+    memcpy(secret->wrapping_key, packed + SR_SIGNING_BYTES, SR_KEY_BYTES);
     int status = sr_ed25519_public(secret->signing_seed, secret->public_key, err);
     if (status == SR_OK) {
-        status = sr_hkdf((struct sr_bytes){secret->kek, SR_KEY_BYTES}, (struct sr_bytes){0},
-                         sr_bytes_of(KEK_ID_LABEL), id, err);
+        status = sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES}, (struct sr_bytes){0},
+                         sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err);
     }
     if (status != SR_OK) {
         sr_backup_secret_free(secret);
         return sr_err_prefix(err, "archive secret");
     }
-    memcpy(secret->kek_id, id, SR_KEY_ID_BYTES);
+    memcpy(secret->wrapping_key_id, id, SR_KEY_ID_BYTES);
     *ret = secret;
     return SR_OK;
 }
@@ -71,7 +71,7 @@ void sr_backup_secret_pack(const struct sr_backup_secret *secret,
                             uint8_t out[SR_BACKUP_SECRET_BYTES])
 {
     memcpy(out, secret->signing_seed, SR_SIGNING_BYTES);
-    memcpy(out + SR_SIGNING_BYTES, secret->kek, SR_KEY_BYTES);
+    memcpy(out + SR_SIGNING_BYTES, secret->wrapping_key, SR_KEY_BYTES);
 }
 
 void sr_backup_secret_free(struct sr_backup_secret *secret)
@@ -103,11 +103,11 @@ static int cluster_key(const struct sr_backup_secret *secret, const uint8_t salt
                        struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
     struct info info;
-    int status = make_info(&info, KEK_LABEL, context, err);
+    int status = make_info(&info, WRAPPING_KEY_LABEL, context, err);
     if (status != SR_OK) {
         return status;
     }
-    return sr_hkdf((struct sr_bytes){secret->kek, SR_KEY_BYTES},
+    return sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
                    (struct sr_bytes){salt, SALT_BYTES}, (struct sr_bytes){info.bytes, info.size},
                    ret_key, err);
 }
@@ -137,33 +137,33 @@ static int recovery_key(const uint8_t own_private[SR_KEY_BYTES], const uint8_t o
 }
 
 static int encrypt_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
-                    const uint8_t dek[SR_KEY_BYTES], uint8_t out[WRAPPED_KEY_BYTES],
+                    const uint8_t archive_key[SR_KEY_BYTES], uint8_t out[WRAPPED_KEY_BYTES],
                     struct sr_err *err)
 {
     struct sr_aead *aead = sr_aead_new(key);
     int status = sr_aead_encrypt(aead, SR_DOMAIN_ARCHIVE_KEY, sr_aead_next_counter(aead), head.data,
-                         head.size, dek, SR_KEY_BYTES, out, err);
+                         head.size, archive_key, SR_KEY_BYTES, out, err);
     sr_aead_free(aead);
     return status;
 }
 
-static int wrap_cluster(const struct sr_backup_secret *secret, const uint8_t dek[SR_KEY_BYTES],
+static int wrap_cluster(const struct sr_backup_secret *secret, const uint8_t archive_key[SR_KEY_BYTES],
                         struct sr_bytes context, uint8_t entry[ENTRY_BYTES], struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t *salt = entry + HEAD_BYTES;
     entry[0] = FOR_CLUSTER;
-    memcpy(entry + 1, secret->kek_id, SR_KEY_ID_BYTES);
+    memcpy(entry + 1, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     sr_random_bytes(salt, SALT_BYTES);
     int status = cluster_key(secret, salt, context, key, err);
     if (status == SR_OK) {
-        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, salt + SALT_BYTES, err);
+        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key, salt + SALT_BYTES, err);
     }
     sr_secret_wipe(key, sizeof(key));
     return status;
 }
 
-static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_t dek[SR_KEY_BYTES],
+static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_t archive_key[SR_KEY_BYTES],
                          struct sr_bytes context, uint8_t entry[ENTRY_BYTES], struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
@@ -180,13 +180,13 @@ static int wrap_recovery(const struct sr_recovery_public *recovery, const uint8_
     sr_secret_wipe(own, sizeof(own));
     if (status == SR_OK) {
         status =
-            encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, dek, ephemeral + SALT_BYTES, err);
+            encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key, ephemeral + SALT_BYTES, err);
         sr_secret_wipe(key, sizeof(key));
     }
     return status;
 }
 
-static int wrap(void *arg, const uint8_t dek[SR_KEY_BYTES], struct sr_bytes context,
+static int wrap(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
                 struct sr_buf *wrapped, struct sr_err *err)
 {
     const struct sr_archive_keyring *ring = arg;
@@ -197,10 +197,10 @@ static int wrap(void *arg, const uint8_t dek[SR_KEY_BYTES], struct sr_bytes cont
     }
     sr_check(ring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (ring->secret != NULL) {
-        status = wrap_cluster(ring->secret, dek, context, sr_buf_extend(wrapped, ENTRY_BYTES), err);
+        status = wrap_cluster(ring->secret, archive_key, context, sr_buf_extend(wrapped, ENTRY_BYTES), err);
     }
     for (size_t i = 0; status == SR_OK && i < ring->recovery_count; i++) {
-        status = wrap_recovery(&ring->recovery[i], dek, context,
+        status = wrap_recovery(&ring->recovery[i], archive_key, context,
                                sr_buf_extend(wrapped, ENTRY_BYTES), err);
     }
     if (status != SR_OK) {
@@ -222,7 +222,7 @@ static int entry_key(const struct sr_archive_keyring *ring, const uint8_t *entry
     const uint8_t *salt = entry + HEAD_BYTES;
     *ret_has = true;
     if (entry[0] == FOR_CLUSTER && ring->secret != NULL &&
-        memcmp(id, ring->secret->kek_id, SR_KEY_ID_BYTES) == 0) {
+        memcmp(id, ring->secret->wrapping_key_id, SR_KEY_ID_BYTES) == 0) {
         return cluster_key(ring->secret, salt, context, ret_key, err);
     }
     if (entry[0] == FOR_RECOVERY && own != NULL &&
@@ -237,11 +237,11 @@ static int entry_key(const struct sr_archive_keyring *ring, const uint8_t *entry
 }
 
 static int decrypt_entry(const uint8_t *entry, const uint8_t key[SR_KEY_BYTES],
-                      uint8_t ret_dek[SR_KEY_BYTES], struct sr_err *err)
+                      uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
 {
     struct sr_aead *aead = sr_aead_new(key);
     int status = sr_aead_decrypt(aead, SR_DOMAIN_ARCHIVE_KEY, 0, entry, HEAD_BYTES,
-                           entry + HEAD_BYTES + SALT_BYTES, SR_KEY_BYTES, ret_dek, err);
+                           entry + HEAD_BYTES + SALT_BYTES, SR_KEY_BYTES, ret_archive_key, err);
     sr_aead_free(aead);
     return status == SR_CORRUPT
                ? sr_err_set(err, SR_CORRUPT,
@@ -274,7 +274,7 @@ static int no_matching_key(const struct sr_archive_keyring *ring, struct sr_byte
     }
     if (ring->secret != NULL) {
         return sr_err_set(err, SR_KEY, "archive key %016llx does not open it: it is sealed for %s",
-                          (unsigned long long)sr_get_u64(ring->secret->kek_id), wrapped_for);
+                          (unsigned long long)sr_get_u64(ring->secret->wrapping_key_id), wrapped_for);
     }
     return sr_err_set(err, SR_KEY, "no key is at hand: it is sealed for %s", wrapped_for);
 }
@@ -294,7 +294,7 @@ static int check_entries(struct sr_bytes wrapped, struct sr_err *err)
 }
 
 static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
-                  uint8_t ret_dek[SR_KEY_BYTES], struct sr_err *err)
+                  uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
 {
     const struct sr_archive_keyring *ring = arg;
     int status = check_entries(wrapped, err);
@@ -303,7 +303,7 @@ static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
         bool has = false;
         status = entry_key(ring, wrapped.data + at, context, key, &has, err);
         if (status == SR_OK && has) {
-            status = decrypt_entry(wrapped.data + at, key, ret_dek, err);
+            status = decrypt_entry(wrapped.data + at, key, ret_archive_key, err);
             sr_secret_wipe(key, sizeof(key));
             return status;
         }
@@ -321,9 +321,9 @@ struct sr_archive_keys sr_archive_keys_of(const struct sr_archive_keyring *ring)
     return (struct sr_archive_keys){.wrap = wrap, .unwrap = unwrap, .arg = arg.out};
 }
 
-bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t kek_id[SR_KEY_ID_BYTES])
+bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t wrapping_key_id[SR_KEY_ID_BYTES])
 {
     const uint8_t *entry = head.data + SR_ARCHIVE_HEADER_BYTES; /* the cluster's is the first */
     return head.size >= SR_ARCHIVE_HEAD_BYTES && entry[0] == FOR_CLUSTER &&
-           memcmp(entry + 1, kek_id, SR_KEY_ID_BYTES) == 0;
+           memcmp(entry + 1, wrapping_key_id, SR_KEY_ID_BYTES) == 0;
 }

@@ -36,10 +36,10 @@
 
 struct sr_backup_secret {
     uint8_t signing_seed[SR_SIGNING_BYTES];
-    uint8_t kek[SR_KEY_BYTES];
+    uint8_t wrapping_key[SR_KEY_BYTES];
     /* Public, derived from the above. */
     uint8_t public_key[SR_SIGNING_BYTES];
-    uint8_t kek_id[SR_KEY_ID_BYTES];
+    uint8_t wrapping_key_id[SR_KEY_ID_BYTES];
 };
 
 /* Draw a new secret, or rebuild one from its packed bytes (seed, then KEK). Release it with
@@ -125,13 +125,13 @@ enum sr_archive_kind { SR_ARCHIVE_FULL = 'F', SR_ARCHIVE_INCREMENTAL = 'C' };
  * header (SR_ARCHIVE_CONTEXT_BYTES). Wrapping binds the key to @context, so a wrapped key opens
  * only its own archive. */
 struct sr_archive_keys {
-    /* Wrap @dek and append the result to @wrapped, at most SR_ARCHIVE_WRAPPED_BYTES_MAX. For
+    /* Wrap @archive_key and append the result to @wrapped, at most SR_ARCHIVE_WRAPPED_BYTES_MAX. For
      * writing only. */
-    int (*wrap)(void *arg, const uint8_t dek[SR_KEY_BYTES], struct sr_bytes context,
+    int (*wrap)(void *arg, const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes context,
                 struct sr_buf *wrapped, struct sr_err *err);
-    /* For reading only. @ret_dek is secret memory. SR_KEY: no key at hand opens it. */
+    /* For reading only. @ret_archive_key is secret memory. SR_KEY: no key at hand opens it. */
     int (*unwrap)(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
-                  uint8_t ret_dek[SR_KEY_BYTES], struct sr_err *err);
+                  uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err);
     void *arg;
 };
 
@@ -143,10 +143,10 @@ struct sr_archive_keyring {
     const struct sr_recovery_private *recovery_private; /* for reading; NULL: none */
 };
 
-/* Whether an archive is sealed for the cluster whose archive KEK has the id @kek_id. @head is the
+/* Whether an archive is sealed for the cluster whose archive KEK has the id @wrapping_key_id. @head is the
  * archive's first SR_ARCHIVE_HEAD_BYTES bytes. They are not authenticated here. Any thread. */
 #define SR_ARCHIVE_HEAD_BYTES (SR_ARCHIVE_HEADER_BYTES + 1 + SR_KEY_ID_BYTES)
-bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t kek_id[SR_KEY_ID_BYTES]);
+bool sr_archive_is_wrapped_by(struct sr_bytes head, const uint8_t wrapping_key_id[SR_KEY_ID_BYTES]);
 
 /* The functions that sr_archive_write_* and sr_archive_reader_open take. @ring must outlive them.
  * wrap returns SR_INVALID when the ring has no key to wrap for. unwrap returns SR_KEY when no key

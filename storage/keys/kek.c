@@ -18,7 +18,7 @@
 #include "base/secret.h"
 #include "base/shell.h"
 
-#define KEK_HEX_BYTES ((size_t)2 * SR_KEY_BYTES)
+#define KEY_HEX_BYTES ((size_t)2 * SR_KEY_BYTES)
 #define TEXT_BYTES    1024
 #define EXPECTED      "expected 32 bytes or 64 hexadecimal digits, or up to 4 lines of such digits"
 
@@ -40,7 +40,7 @@ static int hex_digit(uint8_t c)
     return -1;
 }
 
-static bool parse_digits(const uint8_t *text, uint8_t kek[SR_KEY_BYTES])
+static bool parse_digits(const uint8_t *text, uint8_t master_key[SR_KEY_BYTES])
 {
     for (size_t i = 0; i < SR_KEY_BYTES; i++) {
         int high = hex_digit(text[2 * i]);
@@ -48,26 +48,26 @@ static bool parse_digits(const uint8_t *text, uint8_t kek[SR_KEY_BYTES])
         if (high < 0 || low < 0) {
             return false;
         }
-        kek[i] = (uint8_t)(high << 4 | low);
+        master_key[i] = (uint8_t)(high << 4 | low);
     }
     return true;
 }
 
 /* Whether the @size bytes of @text are keys. A zero follows them. */
-static bool parse_keks(const char *text, size_t size, struct sr_keks *keks)
+static bool parse_master_keys(const char *text, size_t size, struct sr_master_keys *master_keys)
 {
     if (size == SR_KEY_BYTES) {
-        memcpy(keks->keys[keks->count++], text, SR_KEY_BYTES);
+        memcpy(master_keys->keys[master_keys->count++], text, SR_KEY_BYTES);
         return true;
     }
     for (size_t at = 0; at < size; at += strspn(text + at, "\r\n")) {
-        if (keks->count == SR_KEKS_MAX || strcspn(text + at, "\r\n") != KEK_HEX_BYTES ||
-            !parse_digits((const uint8_t *)text + at, keks->keys[keks->count++])) {
+        if (master_keys->count == SR_MASTER_KEYS_MAX || strcspn(text + at, "\r\n") != KEY_HEX_BYTES ||
+            !parse_digits((const uint8_t *)text + at, master_keys->keys[master_keys->count++])) {
             return false;
         }
-        at += KEK_HEX_BYTES;
+        at += KEY_HEX_BYTES;
     }
-    return keks->count > 0 && size < TEXT_BYTES;
+    return master_keys->count > 0 && size < TEXT_BYTES;
 }
 
 static int check_file(const char *path, int fd, struct sr_err *err)
@@ -87,7 +87,7 @@ static int check_file(const char *path, int fd, struct sr_err *err)
     return SR_OK;
 }
 
-static int from_file(const char *path, char *text, struct sr_keks *keks, struct sr_err *err)
+static int from_file(const char *path, char *text, struct sr_master_keys *master_keys, struct sr_err *err)
 {
     /* O_NONBLOCK: opening a named pipe must not hang. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -100,7 +100,7 @@ static int from_file(const char *path, char *text, struct sr_keks *keks, struct 
         int64_t size = sr_file_pread(fd, text, TEXT_BYTES, 0);
         if (size < 0) {
             status = sr_err_errno(err, SR_IO, (int)-size, "key file %s", path);
-        } else if (!parse_keks(text, (size_t)size, keks)) {
+        } else if (!parse_master_keys(text, (size_t)size, master_keys)) {
             status = sr_err_set(err, SR_KEY, "key file %s: " EXPECTED, path);
         }
     }
@@ -108,7 +108,7 @@ static int from_file(const char *path, char *text, struct sr_keks *keks, struct 
     return status;
 }
 
-static int from_credential(const char *name, char *text, struct sr_keks *keks, struct sr_err *err)
+static int from_credential(const char *name, char *text, struct sr_master_keys *master_keys, struct sr_err *err)
 {
     char path[PATH_MAX];
     const char *dir = getenv("CREDENTIALS_DIRECTORY");
@@ -118,53 +118,53 @@ static int from_credential(const char *name, char *text, struct sr_keks *keks, s
                           "with systemd-run (docs/operations/keys.md)");
     }
     (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-    return from_file(path, text, keks, err);
+    return from_file(path, text, master_keys, err);
 }
 
-static int from_source(const struct sr_kek_source *source, const atomic_bool *cancelled, char *text,
-                       struct sr_keks *keks, struct sr_err *err)
+static int from_source(const struct sr_master_key_source *source, const atomic_bool *cancelled, char *text,
+                       struct sr_master_keys *master_keys, struct sr_err *err)
 {
     if (source->command != NULL) {
-        struct sr_err why;
+        struct sr_err cause;
         size_t size = 0;
-        if (sr_shell_run(source->command, cancelled, text, TEXT_BYTES, &size, &why) != SR_OK) {
-            return sr_err_set(err, SR_KEY, "%s: run it by hand to see why", why.text);
+        if (sr_shell_run(source->command, cancelled, text, TEXT_BYTES, &size, &cause) != SR_OK) {
+            return sr_err_set(err, SR_KEY, "%s: run it by hand to see why", cause.text);
         }
-        return parse_keks(text, size, keks)
+        return parse_master_keys(text, size, master_keys)
                    ? SR_OK
                    : sr_err_set(err, SR_KEY, "it printed %zu bytes: " EXPECTED, size);
     }
     if (source->credential != NULL) {
-        return from_credential(source->credential, text, keks, err);
+        return from_credential(source->credential, text, master_keys, err);
     }
     int status = strcmp(source->file, PACKAGED_FILE) == 0
-                     ? from_credential(PACKAGED_CREDENTIAL, text, keks, err)
+                     ? from_credential(PACKAGED_CREDENTIAL, text, master_keys, err)
                      : SR_NOT_FOUND;
-    return status == SR_NOT_FOUND ? from_file(source->file, text, keks, err) : status;
+    return status == SR_NOT_FOUND ? from_file(source->file, text, master_keys, err) : status;
 }
 
-int sr_keks_get(const struct sr_kek_source *source, const atomic_bool *cancelled,
-                struct sr_keks **ret, struct sr_err *err)
+int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *cancelled,
+                struct sr_master_keys **ret, struct sr_err *err)
 {
     char *text = sr_secret_alloc(TEXT_BYTES + 1);
-    struct sr_keks *keks = sr_secret_alloc(sizeof(*keks));
-    int status = from_source(source, cancelled, text, keks, err);
+    struct sr_master_keys *master_keys = sr_secret_alloc(sizeof(*master_keys));
+    int status = from_source(source, cancelled, text, master_keys, err);
     sr_secret_free(text, TEXT_BYTES + 1);
     if (status != SR_OK) {
-        sr_keks_free(keks);
-        sr_err_prefix(err, "%s", sr_kek_setting(source));
+        sr_master_keys_free(master_keys);
+        sr_err_prefix(err, "%s", sr_master_key_setting(source));
         return status;
     }
-    *ret = keks;
+    *ret = master_keys;
     return SR_OK;
 }
 
-void sr_keks_free(struct sr_keks *keks)
+void sr_master_keys_free(struct sr_master_keys *master_keys)
 {
-    sr_secret_free(keks, sizeof(*keks));
+    sr_secret_free(master_keys, sizeof(*master_keys));
 }
 
-const char *sr_kek_setting(const struct sr_kek_source *source)
+const char *sr_master_key_setting(const struct sr_master_key_source *source)
 {
     return source->command != NULL      ? "kek_command"
            : source->credential != NULL ? "kek_credential"

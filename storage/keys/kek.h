@@ -17,29 +17,29 @@
 #include "base/err.h"
 
 #define SR_KEY_BYTES 32
-#define SR_KEKS_MAX  4
+#define SR_MASTER_KEYS_MAX  4
 
 /* Exactly one is not NULL. */
-struct sr_kek_source {
+struct sr_master_key_source {
     const char *file;       /* a regular file that is not open to others (base/secret.h) */
     const char *command;    /* for /bin/sh; it prints the keys (base/shell.h) */
     const char *credential; /* the name of a credential of systemd */
 };
 
 /* What a source gave. It lives in secret memory. */
-struct sr_keks {
+struct sr_master_keys {
     size_t count; /* at least 1 */
-    uint8_t keys[SR_KEKS_MAX][SR_KEY_BYTES];
+    uint8_t keys[SR_MASTER_KEYS_MAX][SR_KEY_BYTES];
 };
 
 /* Ask @source. A command blocks for up to 30 s, or until @cancelled (may be NULL) is true.
  * SR_NOT_FOUND, SR_KEY (mode, content, a command that fails), SR_IO. The text names the setting and
  * the reason. Any thread but a loop. */
-int sr_keks_get(const struct sr_kek_source *source, const atomic_bool *cancelled,
-                struct sr_keks **ret, struct sr_err *err);
-void sr_keks_free(struct sr_keks *keks); /* wipes; NULL is fine */
+int sr_master_keys_load(const struct sr_master_key_source *source, const atomic_bool *cancelled,
+                struct sr_master_keys **ret, struct sr_err *err);
+void sr_master_keys_free(struct sr_master_keys *master_keys); /* wipes; NULL is fine */
 
 /* "kek_file", "kek_command" or "kek_credential". */
-const char *sr_kek_setting(const struct sr_kek_source *source);
+const char *sr_master_key_setting(const struct sr_master_key_source *source);
 
 #endif

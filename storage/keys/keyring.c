@@ -33,8 +33,8 @@
 #define MAGIC_BYTES  8
 #define VERSION      1
 #define HEADER_BYTES (MAGIC_BYTES + 4 * 4 + 2 * 8 + 8 + SR_SALT_BYTES)
-#define DEK_BYTES    (4 + 1 + 8 + SR_KEY_BYTES)
-#define LIST_BYTES   (4 + 4 + SR_DEKS_MAX * DEK_BYTES) /* at most; in secret memory */
+#define DATA_KEY_BYTES    (4 + 1 + 8 + SR_KEY_BYTES)
+#define LIST_BYTES   (4 + 4 + SR_DATA_KEYS_MAX * DATA_KEY_BYTES) /* at most; in secret memory */
 #define FILE_BYTES   (HEADER_BYTES + LIST_BYTES + SR_AEAD_TAG_BYTES)
 
 #define SINCE_AT     (MAGIC_BYTES + 3 * 4)
@@ -47,11 +47,11 @@ static int hkdf(const uint8_t key[SR_KEY_BYTES], const uint8_t *salt, size_t sal
 }
 
 /* The sealer of a keyring file, from the KEK and the file's salt. NULL when OpenSSL fails. */
-static struct sr_aead *file_aead(const uint8_t *kek, const uint8_t *salt)
+static struct sr_aead *file_aead(const uint8_t *master_key, const uint8_t *salt)
 {
     uint8_t key[SR_KEY_BYTES];
     struct sr_aead *aead = NULL;
-    if (hkdf(kek, salt, SR_SALT_BYTES, "strongroom keyring", key)) {
+    if (hkdf(master_key, salt, SR_SALT_BYTES, "strongroom keyring", key)) {
         aead = sr_aead_new(key);
     }
     sr_secret_wipe(key, sizeof(key));
@@ -67,12 +67,12 @@ static size_t pack_list(const struct sr_keyring *keyring, uint8_t *out)
     sr_put_u32(at + 4, keyring->count);
     at += 8;
     for (uint32_t i = 0; i < keyring->count; i++) {
-        const struct dek *dek = &keyring->deks[i];
-        sr_put_u32(at, dek->id);
-        at[4] = dek->state;
-        sr_put_u64(at + 5, dek->created_ms);
-        memcpy(at + 13, dek->key, SR_KEY_BYTES);
-        at += DEK_BYTES;
+        const struct data_key *data_key = &keyring->data_keys[i];
+        sr_put_u32(at, data_key->id);
+        at[4] = data_key->state;
+        sr_put_u64(at + 5, data_key->created_ms);
+        memcpy(at + 13, data_key->key, SR_KEY_BYTES);
+        at += DATA_KEY_BYTES;
     }
     return (size_t)(at - out);
 }
@@ -84,23 +84,23 @@ static int unpack_list(const uint8_t *list, size_t size, struct sr_keyring *keyr
 
     keyring->active_id = sr_read_u32(&reader);
     keyring->count = sr_read_u32(&reader);
-    if (keyring->count > SR_DEKS_MAX) {
+    if (keyring->count > SR_DATA_KEYS_MAX) {
         return 0;
     }
     for (uint32_t i = 0; i < keyring->count; i++) {
-        struct dek *dek = &keyring->deks[i];
-        dek->id = sr_read_u32(&reader);
-        dek->state = sr_read_u8(&reader);
-        dek->created_ms = sr_read_u64(&reader);
-        sr_read_copy(&reader, dek->key, SR_KEY_BYTES);
-        found_active |= dek->id == keyring->active_id && dek->state == DEK_ACTIVE;
+        struct data_key *data_key = &keyring->data_keys[i];
+        data_key->id = sr_read_u32(&reader);
+        data_key->state = sr_read_u8(&reader);
+        data_key->created_ms = sr_read_u64(&reader);
+        sr_read_copy(&reader, data_key->key, SR_KEY_BYTES);
+        found_active |= data_key->id == keyring->active_id && data_key->state == DATA_KEY_ACTIVE;
     }
     return found_active && !reader.failed && sr_reader_left(&reader) == 0;
 }
 
 /* ---- Writing ---- */
 
-static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struct sr_buf *ret_file,
+static int pack_file(const struct sr_keyring *keyring, const uint8_t *master_key, struct sr_buf *ret_file,
                      struct sr_err *err)
 {
     uint8_t salt[SR_SALT_BYTES];
@@ -112,7 +112,7 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struc
     sr_buf_append_u32(ret_file, VERSION);
     sr_buf_append_u32(ret_file, 0); /* compatible features */
     sr_buf_append_u32(ret_file, 0); /* incompatible features */
-    sr_buf_append_u32(ret_file, (uint32_t)(keyring->kek.since_ms / 1000));
+    sr_buf_append_u32(ret_file, (uint32_t)(keyring->master_key.since_ms / 1000));
     sr_buf_append_u64(ret_file, keyring->cluster_id);
     sr_buf_append_u64(ret_file, keyring->member_id);
     sr_buf_append_u64(ret_file, size);
@@ -121,7 +121,7 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struc
     sr_buf_extend(ret_file, size + SR_AEAD_TAG_BYTES);
 
     int status = SR_CRYPTO;
-    struct sr_aead *aead = file_aead(kek, salt);
+    struct sr_aead *aead = file_aead(master_key, salt);
     if (aead == NULL) {
         sr_err_set(err, SR_CRYPTO, "HKDF failed");
     } else {
@@ -133,28 +133,28 @@ static int pack_file(const struct sr_keyring *keyring, const uint8_t *kek, struc
     return status;
 }
 
-int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *kek,
+int sr_keyring_write(struct sr_keyring *keyring, const char *path, const uint8_t *master_key,
                      struct sr_err *err)
 {
     struct sr_buf file = {0};
-    int former = open(path, O_WRONLY | O_CLOEXEC);
-    int status = pack_file(keyring, kek, &file, err);
+    int old_fd = open(path, O_WRONLY | O_CLOEXEC);
+    int status = pack_file(keyring, master_key, &file, err);
     if (status == SR_OK) {
         keyring->file_crc = sr_crc32(file.data, file.size);
         status = sr_file_replace(path, file.data, file.size, err);
     }
-    if (former >= 0) {
+    if (old_fd >= 0) {
         struct stat stat;
-        if (status == SR_OK && fstat(former, &stat) == 0 && stat.st_nlink == 0) {
-            sr_shred(former);
+        if (status == SR_OK && fstat(old_fd, &stat) == 0 && stat.st_nlink == 0) {
+            sr_shred(old_fd);
         }
-        close(former);
+        close(old_fd);
     }
     sr_buf_close(&file);
     return status;
 }
 
-int sr_keyring_create(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t cluster_id,
+int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
                       uint64_t member_id, struct sr_err *err)
 {
     struct stat stat;
@@ -166,7 +166,7 @@ int sr_keyring_create(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_
     keyring->cluster_id = cluster_id;
     keyring->member_id = member_id;
     sr_keyring_draw(keyring);
-    int status = sr_keyring_write(keyring, path, kek, err);
+    int status = sr_keyring_write(keyring, path, master_key, err);
     sr_keyring_close(keyring);
     return status;
 }
@@ -238,7 +238,7 @@ static int check_header(const char *path, const uint8_t *file, size_t size, uint
     return SR_OK;
 }
 
-int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t cluster_id,
+int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
                     uint64_t member_id, struct sr_keyring **ret, struct sr_err *err)
 {
     uint8_t file[FILE_BYTES + 1];
@@ -255,7 +255,7 @@ int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t 
     if (status != SR_OK) {
         return status;
     }
-    aead = file_aead(kek, file + HEADER_BYTES - SR_SALT_BYTES);
+    aead = file_aead(master_key, file + HEADER_BYTES - SR_SALT_BYTES);
     if (aead == NULL) {
         return sr_err_set(err, SR_CRYPTO, "keyring %s: HKDF failed", path);
     }
@@ -278,8 +278,8 @@ int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t 
     keyring->member_id = member_id;
     keyring->file_crc = sr_crc32(file, size);
     uint64_t since_s = sr_get_u32(file + SINCE_AT);
-    keyring->kek =
-        sr_key_facts_of(kek, 0, since_s == 0 ? keyring->deks[0].created_ms : since_s * 1000);
+    keyring->master_key =
+        sr_key_facts_of(master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
     *ret = keyring;
     keyring = NULL;
 out:
@@ -289,12 +289,12 @@ out:
     return status;
 }
 
-int sr_keyring_unlock(const char *path, const struct sr_keks *keks, uint64_t cluster_id,
+int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys, uint64_t cluster_id,
                       uint64_t member_id, struct sr_keyring **ret, struct sr_err *err)
 {
     int status = SR_KEY;
-    for (size_t i = 0; i < keks->count && status == SR_KEY; i++) {
-        status = sr_keyring_open(path, keks->keys[i], cluster_id, member_id, ret, err);
+    for (size_t i = 0; i < master_keys->count && status == SR_KEY; i++) {
+        status = sr_keyring_open(path, master_keys->keys[i], cluster_id, member_id, ret, err);
     }
     return status;
 }

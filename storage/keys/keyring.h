@@ -20,24 +20,24 @@
 #include "storage/keys/kek.h"
 
 #define SR_SALT_BYTES      32
-#define SR_DEKS_MAX        64
+#define SR_DATA_KEYS_MAX        64
 #define SR_KEY_CHECK_CHARS 16
 
 struct sr_keyring;
 
-/* Create the keyring file @path with one new DEK. @kek encrypts the file and binds it to the two
+/* Create the keyring file @path with one new DEK. @master_key encrypts the file and binds it to the two
  * ids. It is written under a temporary name, synced and renamed; then the directory is synced.
  * SR_EXISTS, SR_IO, SR_NO_SPACE. */
-int sr_keyring_create(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t cluster_id,
+int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
                       uint64_t member_id, struct sr_err *err);
 
-/* Open the keyring file @path. SR_NOT_FOUND; SR_KEY when @kek does not open it: the KEK is wrong or
+/* Open the keyring file @path. SR_NOT_FOUND; SR_KEY when @master_key does not open it: the KEK is wrong or
  * the file was altered, and nobody can tell which; SR_REFUSED when it belongs to another cluster or
  * member; SR_FORMAT; SR_CORRUPT when the file is cut short. */
-int sr_keyring_open(const char *path, const uint8_t kek[SR_KEY_BYTES], uint64_t cluster_id,
+int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
                     uint64_t member_id, struct sr_keyring **ret, struct sr_err *err);
-/* The same with whichever of @keks fits. */
-int sr_keyring_unlock(const char *path, const struct sr_keks *keks, uint64_t cluster_id,
+/* The same with whichever of @master_keys fits. */
+int sr_keyring_unlock(const char *path, const struct sr_master_keys *master_keys, uint64_t cluster_id,
                       uint64_t member_id, struct sr_keyring **ret, struct sr_err *err);
 void sr_keyring_close(struct sr_keyring *keyring); /* wipes; NULL is fine */
 
@@ -48,9 +48,9 @@ int sr_keyring_verify_file(const struct sr_keyring *keyring, const char *path, s
 /* The id of the DEK that seals new data. It can change at any time. Any thread. */
 uint32_t sr_keyring_active_id(const struct sr_keyring *keyring);
 
-/* Derive a key of 32 bytes from DEK @dek_id with @salt and @label (HKDF-SHA-256). Any thread.
+/* Derive a key of 32 bytes from DEK @data_key_id with @salt and @label (HKDF-SHA-256). Any thread.
  * SR_NOT_FOUND when the keyring has no such DEK; SR_CRYPTO. */
-int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t dek_id, const char *label,
+int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t data_key_id, const char *label,
                       const uint8_t *salt, size_t salt_size, uint8_t ret_key[SR_KEY_BYTES],
                       struct sr_err *err);
 
@@ -61,14 +61,14 @@ struct sr_key_facts {
     char check[SR_KEY_CHECK_CHARS + 1]; /* a key check value: it tells keys apart */
 };
 struct sr_keyring_facts {
-    struct sr_key_facts kek;
-    struct sr_key_facts deks[SR_DEKS_MAX]; /* oldest first: the last is the active one */
+    struct sr_key_facts master_key;
+    struct sr_key_facts data_keys[SR_DATA_KEYS_MAX]; /* oldest first: the last is the active one */
     size_t count;
 };
 /* Any thread. */
 void sr_keyring_facts(const struct sr_keyring *keyring, struct sr_keyring_facts *ret);
-/* Which of @keks wraps @keyring. SR_KEY: none. For the thread that changes it. */
-int sr_keyring_find_kek(const struct sr_keyring *keyring, const struct sr_keks *keks,
+/* Which of @master_keys wraps @keyring. SR_KEY: none. For the thread that changes it. */
+int sr_keyring_find_master_key(const struct sr_keyring *keyring, const struct sr_master_keys *master_keys,
                         size_t *ret_position, struct sr_err *err);
 
 enum sr_keyring_change {
@@ -77,9 +77,9 @@ enum sr_keyring_change {
     SR_KEYRING_DESTROY, /* destroy all DEKs but the active one */
 };
 /* Change the file @path atomically, overwrite its former bytes, and then change @keyring. One
- * thread at a time; others may use the keyring meanwhile. SR_KEY: as sr_keyring_find_kek, except
+ * thread at a time; others may use the keyring meanwhile. SR_KEY: as sr_keyring_find_master_key, except
  * for a rewrap. SR_LIMIT, SR_IO, SR_NO_SPACE. */
-int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct sr_keks *keks,
+int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct sr_master_keys *master_keys,
                       enum sr_keyring_change change, struct sr_err *err);
 
 #endif

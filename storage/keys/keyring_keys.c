@@ -24,21 +24,21 @@ uint32_t sr_keyring_active_id(const struct sr_keyring *keyring)
     return atomic_load(&keyring->active_id);
 }
 
-int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t dek_id, const char *label,
+int sr_keyring_derive(const struct sr_keyring *keyring, uint32_t data_key_id, const char *label,
                       const uint8_t *salt, size_t salt_size, uint8_t ret_key[SR_KEY_BYTES],
                       struct sr_err *err)
 {
     int status = SR_NOT_FOUND;
     pthread_rwlock_rdlock(&lock);
     for (uint32_t i = 0; i < keyring->count; i++) {
-        if (keyring->deks[i].id == dek_id) {
-            status = sr_hkdf((struct sr_bytes){keyring->deks[i].key, SR_KEY_BYTES},
+        if (keyring->data_keys[i].id == data_key_id) {
+            status = sr_hkdf((struct sr_bytes){keyring->data_keys[i].key, SR_KEY_BYTES},
                              (struct sr_bytes){salt, salt_size}, sr_bytes_of(label), ret_key, err);
         }
     }
     pthread_rwlock_unlock(&lock);
     return status == SR_NOT_FOUND
-               ? sr_err_set(err, status, "the keyring has no data key %u", dek_id)
+               ? sr_err_set(err, status, "the keyring has no data key %u", data_key_id)
                : status;
 }
 
@@ -55,21 +55,21 @@ struct sr_key_facts sr_key_facts_of(const uint8_t key[SR_KEY_BYTES], uint32_t id
 void sr_keyring_facts(const struct sr_keyring *keyring, struct sr_keyring_facts *ret)
 {
     pthread_rwlock_rdlock(&lock);
-    ret->kek = keyring->kek;
+    ret->master_key = keyring->master_key;
     ret->count = keyring->count;
     for (size_t i = 0; i < ret->count; i++) {
-        const struct dek *dek = &keyring->deks[i];
-        ret->deks[i] = sr_key_facts_of(dek->key, dek->id, dek->created_ms);
+        const struct data_key *data_key = &keyring->data_keys[i];
+        ret->data_keys[i] = sr_key_facts_of(data_key->key, data_key->id, data_key->created_ms);
     }
     pthread_rwlock_unlock(&lock);
 }
 
-int sr_keyring_find_kek(const struct sr_keyring *keyring, const struct sr_keks *keks,
+int sr_keyring_find_master_key(const struct sr_keyring *keyring, const struct sr_master_keys *master_keys,
                         size_t *ret_position, struct sr_err *err)
 {
-    for (size_t i = 0; i < keks->count; i++) {
-        struct sr_key_facts offered = sr_key_facts_of(keks->keys[i], 0, 0);
-        if (strcmp(offered.check, keyring->kek.check) == 0) {
+    for (size_t i = 0; i < master_keys->count; i++) {
+        struct sr_key_facts offered = sr_key_facts_of(master_keys->keys[i], 0, 0);
+        if (strcmp(offered.check, keyring->master_key.check) == 0) {
             *ret_position = i;
             return SR_OK;
         }
@@ -78,40 +78,40 @@ int sr_keyring_find_kek(const struct sr_keyring *keyring, const struct sr_keks *
         err, SR_KEY,
         "the source no longer gives master key %s, so this node could not start again: "
         "put that key back, or run strongroom key rewrap",
-        keyring->kek.check);
+        keyring->master_key.check);
 }
 
 void sr_keyring_draw(struct sr_keyring *keyring)
 {
-    sr_check(keyring->count < SR_DEKS_MAX);
+    sr_check(keyring->count < SR_DATA_KEYS_MAX);
     for (uint32_t i = 0; i < keyring->count; i++) {
-        keyring->deks[i].state = DEK_DECRYPT_ONLY;
+        keyring->data_keys[i].state = DATA_KEY_DECRYPT_ONLY;
     }
-    struct dek *dek = &keyring->deks[keyring->count++];
-    *dek = (struct dek){
-        .id = ++keyring->active_id, .state = DEK_ACTIVE, .created_ms = sr_clock_wall_ms()};
-    sr_random_bytes(dek->key, SR_KEY_BYTES);
+    struct data_key *data_key = &keyring->data_keys[keyring->count++];
+    *data_key = (struct data_key){
+        .id = ++keyring->active_id, .state = DATA_KEY_ACTIVE, .created_ms = sr_clock_wall_ms()};
+    sr_random_bytes(data_key->key, SR_KEY_BYTES);
 }
 
 /* Replace the keys of @to by those of @from, without the @skipped oldest DEKs. */
 static void copy_keys(struct sr_keyring *to, const struct sr_keyring *from, uint32_t skipped)
 {
-    to->kek = from->kek;
+    to->master_key = from->master_key;
     to->count = from->count - skipped;
-    sr_secret_wipe(to->deks, sizeof(to->deks));
-    memcpy(to->deks, from->deks + skipped, to->count * sizeof(to->deks[0]));
+    sr_secret_wipe(to->data_keys, sizeof(to->data_keys));
+    memcpy(to->data_keys, from->data_keys + skipped, to->count * sizeof(to->data_keys[0]));
     atomic_store(&to->active_id, sr_keyring_active_id(from));
 }
 
-int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct sr_keks *keks,
+int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct sr_master_keys *master_keys,
                       enum sr_keyring_change change, struct sr_err *err)
 {
     size_t position = 0;
     if (change != SR_KEYRING_REWRAP &&
-        sr_keyring_find_kek(keyring, keks, &position, err) != SR_OK) {
+        sr_keyring_find_master_key(keyring, master_keys, &position, err) != SR_OK) {
         return SR_KEY;
     }
-    if (change == SR_KEYRING_ROTATE && keyring->count == SR_DEKS_MAX) {
+    if (change == SR_KEYRING_ROTATE && keyring->count == SR_DATA_KEYS_MAX) {
         return sr_err_set(err, SR_LIMIT,
                           "the keyring is full: wait until its former data keys are destroyed");
     }
@@ -122,10 +122,10 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path, const struct
     if (change == SR_KEYRING_ROTATE) {
         sr_keyring_draw(next);
     } else if (change == SR_KEYRING_REWRAP) {
-        next->kek = sr_key_facts_of(keks->keys[0], 0, sr_clock_wall_ms());
+        next->master_key = sr_key_facts_of(master_keys->keys[0], 0, sr_clock_wall_ms());
     }
     keyring->changes++;
-    int status = sr_keyring_write(next, path, keks->keys[position], err);
+    int status = sr_keyring_write(next, path, master_keys->keys[position], err);
     uint32_t crc = 0;
     /* After a failure the file has either content. If that cannot be determined, it is not checked.
      */

@@ -54,16 +54,16 @@ void sr_name_cipher_use_only_openssl(void)
     atomic_store(&is_openssl_only, true);
 }
 
-int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_name_cipher **ret,
+int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id, struct sr_name_cipher **ret,
                     struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t iv[SR_KEY_BYTES];
 
     int status =
-        sr_keyring_derive(keyring, dek_id, "strongroom names", (const uint8_t *)"", 0, key, err);
+        sr_keyring_derive(keyring, data_key_id, "strongroom names", (const uint8_t *)"", 0, key, err);
     if (status == SR_OK) {
-        status = sr_keyring_derive(keyring, dek_id, "strongroom names iv", (const uint8_t *)"", 0,
+        status = sr_keyring_derive(keyring, data_key_id, "strongroom names iv", (const uint8_t *)"", 0,
                                    iv, err);
     }
     if (status == SR_OK) {

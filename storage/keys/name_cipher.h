@@ -50,9 +50,9 @@ struct sr_name_cipher;
  * call, codecs that the process creates use OpenSSL. The ciphertext is the same. Any thread. */
 void sr_name_cipher_use_only_openssl(void);
 
-/* Derive the key and IV from DEK @dek_id of @keyring. The codec never changes, so any thread may
+/* Derive the key and IV from DEK @data_key_id of @keyring. The codec never changes, so any thread may
  * use it. */
-int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t dek_id, struct sr_name_cipher **ret,
+int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id, struct sr_name_cipher **ret,
                     struct sr_err *err);
 void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine */
 

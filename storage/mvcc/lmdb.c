@@ -155,12 +155,12 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
 {
     unsigned flags = empty ? MDB_CREATE : 0;
     uint32_t features = 0;
-    uint32_t dek_id = 0;
+    uint32_t data_key_id = 0;
     int status = open_tables(lmdb, txn, flags, err);
 
     if (status == SR_OK) {
-        status = empty ? sr_lmdb_format_write(lmdb, txn, options, &dek_id, err)
-                       : sr_lmdb_format_check(lmdb, txn, options, &features, &dek_id, err);
+        status = empty ? sr_lmdb_format_write(lmdb, txn, options, &data_key_id, err)
+                       : sr_lmdb_format_check(lmdb, txn, options, &features, &data_key_id, err);
     }
     if (status == SR_OK && (features & SR_STORE_AUDIT) != 0) {
         status = sr_audit_table_open(lmdb, txn, 0, err);
@@ -171,8 +171,8 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
         atomic_store(&lmdb->has_leases, true);
     }
     if (status == SR_OK) {
-        lmdb->names_dek_id = dek_id;
-        status = sr_name_cipher_new(options->keyring, dek_id, &lmdb->codec, err);
+        lmdb->names_data_key_id = data_key_id;
+        status = sr_name_cipher_new(options->keyring, data_key_id, &lmdb->codec, err);
     }
     if (status == SR_NOT_FOUND) {
         status = sr_err_set(err, SR_KEY, "the keyring does not have the data key of the names");

@@ -43,7 +43,7 @@
 struct sr_session {
     struct sr_aead *aead; /* NULL: the next sealed value opens an epoch */
     uint32_t epoch;
-    uint32_t dek_id;
+    uint32_t data_key_id;
     uint8_t salt[SR_SALT_BYTES];
     const MDB_txn *stored_in; /* the salt is in this transaction */
     bool is_randomized;       /* the nonces have new random bits for this transaction */
@@ -70,7 +70,7 @@ struct sr_lmdb {
     struct sr_name_cipher *codec;
     struct sr_session session;
     struct sr_table_digests digests; /* flush thread: including its open transaction */
-    uint32_t names_dek_id;
+    uint32_t names_data_key_id;
     struct sr_counter encrypted; /* values, since the open */
 };
 

@@ -8,7 +8,7 @@
 
 #define FORMAT_BYTES       36
 #define FORMAT_FEATURES_AT 12
-#define FORMAT_DEK_AT      32
+#define FORMAT_DATA_KEY_AT      32
 #define CHECK_AAD_PREFIX   "check"
 
 #define FEATURES_KNOWN     (SR_STORE_LEASES | SR_STORE_SHORT | SR_STORE_AUDIT | SR_STORE_SUBJECTS)
@@ -43,18 +43,18 @@ static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[F
 }
 
 int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
-                         uint32_t *ret_dek_id, struct sr_err *err)
+                         uint32_t *ret_data_key_id, struct sr_err *err)
 {
     uint8_t format[FORMAT_BYTES];
 
-    *ret_dek_id = sr_keyring_active_id(options->keyring);
+    *ret_data_key_id = sr_keyring_active_id(options->keyring);
     memcpy(format, magic, sizeof(magic));
     sr_put_u32(format + 4, SR_STORE_FORMAT);
     sr_put_u32(format + 8, 0); /* compatible features: unknown ones may be ignored */
     sr_put_u32(format + FORMAT_FEATURES_AT, 0); /* incompatible: unknown ones are refused */
     sr_put_u64(format + 16, options->cluster_id);
     sr_put_u64(format + 24, options->member_id);
-    sr_put_u32(format + FORMAT_DEK_AT, *ret_dek_id);
+    sr_put_u32(format + FORMAT_DATA_KEY_AT, *ret_data_key_id);
     return put_format(lmdb, txn, format, err);
 }
 
@@ -151,7 +151,7 @@ static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FO
 }
 
 int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
-                         uint32_t *ret_features, uint32_t *ret_dek_id, struct sr_err *err)
+                         uint32_t *ret_features, uint32_t *ret_data_key_id, struct sr_err *err)
 {
     uint8_t format[FORMAT_BYTES];
     int status = check_format(lmdb, txn, options, format, err);
@@ -161,7 +161,7 @@ int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
     }
     if (status == SR_OK) {
         *ret_features = sr_get_u32(format + FORMAT_FEATURES_AT);
-        *ret_dek_id = sr_get_u32(format + FORMAT_DEK_AT);
+        *ret_data_key_id = sr_get_u32(format + FORMAT_DATA_KEY_AT);
     }
     return status;
 }

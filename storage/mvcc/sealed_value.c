@@ -22,7 +22,7 @@ static uint32_t form_of(uint32_t domain)
     return is_short ? SR_SHORT_BIT << 24 : 0;
 }
 
-static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t dek_id,
+static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_id,
                   const uint8_t salt[SR_SALT_BYTES], struct sr_aead **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
@@ -30,12 +30,12 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t dek_id,
     int status;
 
     (void)snprintf(label, sizeof(label), "strongroom record %u", (unsigned)epoch);
-    status = sr_keyring_derive(lmdb->keyring, dek_id, label, salt, SR_SALT_BYTES, key, err);
+    status = sr_keyring_derive(lmdb->keyring, data_key_id, label, salt, SR_SALT_BYTES, key, err);
     if (status == SR_NOT_FOUND) {
         return sr_err_set(err, SR_KEY,
                           "epoch %u was sealed under data key %u, which the keyring "
                           "does not have",
-                          (unsigned)epoch, (unsigned)dek_id);
+                          (unsigned)epoch, (unsigned)data_key_id);
     }
     if (status != SR_OK) {
         return status;
@@ -80,14 +80,14 @@ static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_ep
 static int session_begin(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_session *session = &lmdb->session;
-    struct sr_session fresh = {.dek_id = sr_keyring_active_id(lmdb->keyring)};
+    struct sr_session fresh = {.data_key_id = sr_keyring_active_id(lmdb->keyring)};
     int status = next_epoch(lmdb, txn, &fresh.epoch, err);
 
     if (status != SR_OK) {
         return status;
     }
     sr_random_bytes(fresh.salt, sizeof(fresh.salt));
-    status = derive(lmdb, fresh.epoch, fresh.dek_id, fresh.salt, &fresh.aead, err);
+    status = derive(lmdb, fresh.epoch, fresh.data_key_id, fresh.salt, &fresh.aead, err);
     if (status != SR_OK) {
         return status;
     }
@@ -109,7 +109,7 @@ static int session_store(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 
     sr_put_u32(key_bytes, session->epoch);
     memcpy(value_bytes, session->salt, SR_SALT_BYTES);
-    sr_put_u32(value_bytes + SR_SALT_BYTES, session->dek_id);
+    sr_put_u32(value_bytes + SR_SALT_BYTES, session->data_key_id);
     status = mdb_put(txn, lmdb->epoch, &key, &value, 0);
     if (status != 0) {
         return sr_lmdb_failed(status, "write epoch", err);
@@ -127,7 +127,7 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     int status = SR_OK;
 
     if (session->aead == NULL || sr_aead_needs_rekey(session->aead) ||
-        session->dek_id != sr_keyring_active_id(lmdb->keyring)) {
+        session->data_key_id != sr_keyring_active_id(lmdb->keyring)) {
         status = session_begin(lmdb, txn, err);
     }
     if (status == SR_OK && !session->committed && session->stored_in != txn) {

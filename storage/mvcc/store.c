@@ -233,7 +233,7 @@ int sr_store_failure(const struct sr_store *store, struct sr_err *err)
 
 uint32_t sr_store_oldest_key(const struct sr_store *store)
 {
-    return store->lmdb.names_dek_id;
+    return store->lmdb.names_data_key_id;
 }
 
 uint64_t sr_store_encrypted_count(const struct sr_store *store)

@@ -22,11 +22,11 @@
 
 /* A few bytes that show whether the data key is the right one. Without them, a wrong key would look
  * like damage. */
-static int key_check(const struct sr_raftlog_identity *identity, uint32_t dek_id,
+static int key_check(const struct sr_raftlog_identity *identity, uint32_t data_key_id,
                      uint8_t out[KEY_CHECK_BYTES], struct sr_err *err)
 {
     uint8_t derived[SR_KEY_BYTES];
-    int status = sr_keyring_derive(identity->keyring, dek_id, "strongroom log check",
+    int status = sr_keyring_derive(identity->keyring, data_key_id, "strongroom log check",
                                    (const uint8_t *)"", 0, derived, err);
     if (status == SR_OK) {
         memcpy(out, derived, KEY_CHECK_BYTES);
@@ -35,11 +35,11 @@ static int key_check(const struct sr_raftlog_identity *identity, uint32_t dek_id
     return status;
 }
 
-static int epoch_aead(const struct sr_raftlog_identity *identity, uint32_t dek_id,
+static int epoch_aead(const struct sr_raftlog_identity *identity, uint32_t data_key_id,
                         const uint8_t *salt, struct sr_aead **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
-    int status = sr_keyring_derive(identity->keyring, dek_id, "strongroom log", salt, SR_SALT_BYTES,
+    int status = sr_keyring_derive(identity->keyring, data_key_id, "strongroom log", salt, SR_SALT_BYTES,
                                    key, err);
     if (status == SR_OK) {
         *ret = sr_aead_new(key);
@@ -52,20 +52,20 @@ int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char 
                          uint8_t out[SR_RAFTLOG_PREAMBLE_BYTES], struct sr_aead **ret,
                          struct sr_err *err)
 {
-    uint32_t dek_id = sr_keyring_active_id(identity->keyring);
+    uint32_t data_key_id = sr_keyring_active_id(identity->keyring);
     memcpy(out, magic, 8);
     sr_put_u32(out + 8, VERSION);
     sr_put_u32(out + 12, 0); /* compatible features */
     sr_put_u32(out + 16, 0); /* incompatible features */
-    sr_put_u32(out + 20, dek_id);
+    sr_put_u32(out + 20, data_key_id);
     sr_put_u64(out + 24, identity->cluster_id);
     sr_put_u64(out + 32, identity->member_id);
-    int status = key_check(identity, dek_id, out + 40, err);
+    int status = key_check(identity, data_key_id, out + 40, err);
     if (status != SR_OK) {
         return status;
     }
     sr_random_bytes(out + SALT_AT, SR_SALT_BYTES);
-    return epoch_aead(identity, dek_id, out + SALT_AT, ret, err);
+    return epoch_aead(identity, data_key_id, out + SALT_AT, ret, err);
 }
 
 uint32_t sr_raftlog_epoch_key(const uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES])
@@ -79,7 +79,7 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
 {
     uint32_t version = sr_get_u32(in + 8);
     uint32_t incompatible = sr_get_u32(in + 16);
-    uint32_t dek_id = sr_raftlog_epoch_key(in);
+    uint32_t data_key_id = sr_raftlog_epoch_key(in);
     uint64_t cluster = sr_get_u64(in + 24);
     uint64_t member = sr_get_u64(in + 32);
     uint8_t check[KEY_CHECK_BYTES];
@@ -96,18 +96,18 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
         return sr_err_set(err, SR_KEY, "belongs to member %016llx of cluster %016llx",
                           (unsigned long long)member, (unsigned long long)cluster);
     }
-    int status = key_check(identity, dek_id, check, err);
+    int status = key_check(identity, data_key_id, check, err);
     if (status == SR_NOT_FOUND) {
-        return sr_err_set(err, SR_KEY, "sealed under data key %u, which the keyring lacks", dek_id);
+        return sr_err_set(err, SR_KEY, "sealed under data key %u, which the keyring lacks", data_key_id);
     }
     if (status != SR_OK) {
         return status;
     }
     if (memcmp(check, in + 40, KEY_CHECK_BYTES) != 0) {
         return sr_err_set(err, SR_KEY, "sealed under another data key %u than the keyring's",
-                          dek_id);
+                          data_key_id);
     }
-    return epoch_aead(identity, dek_id, in + SALT_AT, ret, err);
+    return epoch_aead(identity, data_key_id, in + SALT_AT, ret, err);
 }
 
 /* ---- Segment headers ---- */

@@ -187,7 +187,7 @@ struct sr_raftlog_writer {
     uint64_t number;
     uint64_t size;
     uint64_t end; /* where the next frame goes */
-    uint32_t dek_id;
+    uint32_t data_key_id;
     int fd;
     struct sr_aead *aead;
     uint8_t tag[SR_AEAD_TAG_BYTES]; /* chain value */

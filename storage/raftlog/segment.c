@@ -151,7 +151,7 @@ int sr_raftlog_segment_begin(struct sr_raftlog *log, uint64_t number, uint64_t s
     }
     *writer = (struct sr_raftlog_writer){
         .number = number, .size = size, .end = SR_RAFTLOG_SECTOR, .fd = fd, .aead = aead};
-    writer->dek_id = sr_raftlog_epoch_key(header.preamble);
+    writer->data_key_id = sr_raftlog_epoch_key(header.preamble);
     memcpy(writer->tag, header.tag, sizeof(writer->tag));
     struct stat info;
     uint64_t inode = fstat(fd, &info) == 0 ? info.st_ino : 0;
@@ -246,7 +246,7 @@ void sr_raftlog_hurry(struct sr_raftlog *log, bool hurry)
 
 bool sr_raftlog_segment_ends_early(struct sr_raftlog *log)
 {
-    return log->writer.dek_id != sr_keyring_active_id(log->identity.keyring) ||
+    return log->writer.data_key_id != sr_keyring_active_id(log->identity.keyring) ||
            (atomic_load(&log->cut_number) == log->writer.number &&
             atomic_load(&log->prepared_number) != 0);
 }

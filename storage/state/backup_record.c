@@ -106,7 +106,7 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     }
     catalog.epoch = 1;
     catalog.public_key = (ProtobufCBinaryData){SR_SIGNING_BYTES, secret->public_key};
-    catalog.archive_kek_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->kek_id};
+    catalog.archive_kek_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->wrapping_key_id};
     catalog.secret_sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     size_t size = strongroom__offsite_record__get_packed_size(&catalog);
     (void)strongroom__offsite_record__pack(&catalog, sr_buf_extend(&out, size));

@@ -20,7 +20,7 @@ struct next {
     Strongroom__OffsiteChain chain[SR_BACKUP_CHAINS_MAX];
     Strongroom__OffsiteChain *chains[SR_BACKUP_CHAINS_MAX];
     uint8_t public_key[SR_SIGNING_BYTES];
-    uint8_t kek_id[SR_KEY_ID_BYTES];
+    uint8_t wrapping_key_id[SR_KEY_ID_BYTES];
     uint8_t digest[SR_SHA256_BYTES];
     uint8_t signature[SR_SIGNATURE_BYTES];
 };
@@ -88,7 +88,7 @@ enum sr_api_error sr_backup_rotate_secret(const Strongroom__OffsiteRecord *catal
     retire_current_key(&next, catalog, signature);
     record_rotation(&next, catalog);
     next.catalog.public_key = copy(next.public_key, secret->public_key, SR_SIGNING_BYTES);
-    next.catalog.archive_kek_id = copy(next.kek_id, secret->kek_id, SR_KEY_ID_BYTES);
+    next.catalog.archive_kek_id = copy(next.wrapping_key_id, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     next.catalog.secret_sha256 = copy(next.digest, digest, SR_SHA256_BYTES);
     next.catalog.resealed_for = rotation->removed == 0 ? catalog->resealed_for : rotation->removed;
     next.catalog.secret_ms = 0;

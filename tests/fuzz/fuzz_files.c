@@ -107,14 +107,14 @@ static void load_tls(const uint8_t *data, size_t size)
 
 static void load_kek(const uint8_t *data, size_t size)
 {
-    struct sr_keks *kek = NULL;
+    struct sr_master_keys *kek = NULL;
     struct sr_err err;
     char path[PATH_MAX];
     scratch_write("kek", data, size);
     scratch_path("kek", path);
-    if (sr_keks_get(&(struct sr_kek_source){.file = path}, NULL, &kek, &err) == SR_OK) {
+    if (sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &kek, &err) == SR_OK) {
         sr_check(size == SR_KEY_BYTES || size / 2 >= kek->count * SR_KEY_BYTES);
-        sr_keks_free(kek);
+        sr_master_keys_free(kek);
     }
 }
 

@@ -15,13 +15,13 @@
 
 /* ---- Keys ---- */
 
-static uint8_t archive_kek[SR_KEY_BYTES + 1] = "the archive key of these tests 3";
+static uint8_t archive_wrapping_key[SR_KEY_BYTES + 1] = "the archive key of these tests 3";
 
-static inline int archive_wrap(void *arg, const uint8_t dek[SR_KEY_BYTES], struct sr_bytes context,
+static inline int archive_wrap(void *arg, const uint8_t data_key[SR_KEY_BYTES], struct sr_bytes context,
                                struct sr_buf *wrapped, struct sr_err *err)
 {
     struct sr_aead *aead = sr_aead_new(arg);
-    int rc = sr_aead_encrypt(aead, 99, 0, context.data, context.size, dek, SR_KEY_BYTES,
+    int rc = sr_aead_encrypt(aead, 99, 0, context.data, context.size, data_key, SR_KEY_BYTES,
                      sr_buf_extend(wrapped, SR_KEY_BYTES + SR_AEAD_TAG_BYTES), err);
 
     assert_int_equal(context.size, SR_ARCHIVE_CONTEXT_BYTES);
@@ -30,21 +30,21 @@ static inline int archive_wrap(void *arg, const uint8_t dek[SR_KEY_BYTES], struc
 }
 
 static inline int archive_unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
-                                 uint8_t ret_dek[SR_KEY_BYTES], struct sr_err *err)
+                                 uint8_t ret_data_key[SR_KEY_BYTES], struct sr_err *err)
 {
     struct sr_aead *aead = sr_aead_new(arg);
     int rc = SR_CORRUPT;
 
     if (wrapped.size == SR_KEY_BYTES + SR_AEAD_TAG_BYTES) {
         rc = sr_aead_decrypt(aead, 99, 0, context.data, context.size, wrapped.data, SR_KEY_BYTES,
-                       ret_dek, err);
+                       ret_data_key, err);
     }
     sr_aead_free(aead);
     return rc == SR_OK ? SR_OK : sr_err_set(err, SR_KEY, "no key opens it");
 }
 
 static const struct sr_archive_keys archive_keys = {
-    .wrap = archive_wrap, .unwrap = archive_unwrap, .arg = archive_kek};
+    .wrap = archive_wrap, .unwrap = archive_unwrap, .arg = archive_wrapping_key};
 
 /* ---- Bytes ---- */
 

@@ -26,7 +26,7 @@ struct fixture {
     struct sr_store *store;
 };
 
-static const uint8_t fixture_kek[SR_KEY_BYTES + 1] = "the master key of these tests 32";
+static const uint8_t fixture_master_key[SR_KEY_BYTES + 1] = "the master key of these tests 32";
 
 /* Print what went wrong before failing. */
 static inline void fixture_ok(int rc, const struct sr_err *err)
@@ -54,10 +54,10 @@ static inline void fixture_init(struct fixture *fixture)
     assert_non_null(mkdtemp(fixture->dir));
     (void)snprintf(fixture->keyring_path, sizeof(fixture->keyring_path), "%s/keyring",
                    fixture->dir);
-    fixture_ok(sr_keyring_create(fixture->keyring_path, fixture_kek, FIXTURE_CLUSTER,
+    fixture_ok(sr_keyring_create(fixture->keyring_path, fixture_master_key, FIXTURE_CLUSTER,
                                  FIXTURE_MEMBER, &err),
                &err);
-    fixture_ok(sr_keyring_open(fixture->keyring_path, fixture_kek, FIXTURE_CLUSTER, FIXTURE_MEMBER,
+    fixture_ok(sr_keyring_open(fixture->keyring_path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER,
                                &fixture->keyring, &err),
                &err);
     fixture->options = (struct sr_store_options){

@@ -378,7 +378,7 @@ static void a_removal_gives_archives_other_keys(void **state)
     rounds(20);
     assert_int_equal(world.offsite_changes, 2);
     assert_int_equal(sr_store_backup_secret(store, &after, NULL), SR_OK);
-    assert_memory_not_equal(before->kek, after->kek, sizeof(after->kek));
+    assert_memory_not_equal(before->wrapping_key, after->wrapping_key, sizeof(after->wrapping_key));
     assert_memory_not_equal(before->public_key, after->public_key, sizeof(after->public_key));
     sr_backup_secret_free(before);
     sr_backup_secret_free(after);

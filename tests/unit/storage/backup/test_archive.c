@@ -398,9 +398,9 @@ static void a_foreign_key_does_not_open_it(void **state)
     struct sr_err err = {0};
     archive_fill(fixture, 10, 10);
     struct sr_buf archive = archive_full(fixture, &info);
-    archive_kek[0] ^= 1;
+    archive_wrapping_key[0] ^= 1;
     assert_int_equal(archive_verify(archive_of(&archive), &info, &err), SR_KEY);
-    archive_kek[0] ^= 1;
+    archive_wrapping_key[0] ^= 1;
     fixture_ok(archive_verify(archive_of(&archive), &info, &err), &err);
     sr_buf_close(&archive);
 }
@@ -417,7 +417,7 @@ static struct sr_buf seal_frame(const struct sr_archive_header *header, struct s
     struct sr_buf wrapped = {0};
     struct sr_err err = {0};
     sr_archive_header_pack(header, salt, &archive);
-    fixture_ok(archive_wrap(archive_kek, dek, archive_of(&archive), &wrapped, &err), &err);
+    fixture_ok(archive_wrap(archive_wrapping_key, dek, archive_of(&archive), &wrapped, &err), &err);
     sr_buf_append_u32(&archive, (uint32_t)wrapped.size);
     sr_buf_append(&archive, wrapped.data, wrapped.size);
     sr_buf_close(&wrapped);

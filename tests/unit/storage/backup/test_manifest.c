@@ -211,7 +211,7 @@ static void what_is_signed_is_read_again(void **state)
     assert_int_equal(said->term, 3);
     assert_int_equal(said->compact_revision, 20);
     assert_int_equal(said->newest_change_ms, 900);
-    assert_memory_equal(said->archive_kek_id.data, world.secret->kek_id, 8);
+    assert_memory_equal(said->archive_kek_id.data, world.secret->wrapping_key_id, 8);
     assert_memory_equal(said->recovery_key_ids[0].data, world.recovery->public_half.id, 8);
     assert_int_equal(said->state_hash.data[0], 0x5e);
     sr_manifest_free(manifest);

@@ -181,9 +181,9 @@ static void an_archive_secret_is_drawn_and_packed(void **state)
     struct sr_err err = {0};
     good(sr_backup_secret_generate(&one, &err), &err);
     good(sr_backup_secret_generate(&other, &err), &err);
-    assert_memory_not_equal(one->kek, other->kek, 32);
+    assert_memory_not_equal(one->wrapping_key, other->wrapping_key, 32);
     assert_memory_not_equal(one->signing_seed, other->signing_seed, 32);
-    assert_memory_not_equal(one->kek, one->signing_seed, 32);
+    assert_memory_not_equal(one->wrapping_key, one->signing_seed, 32);
     sr_backup_secret_pack(one, packed);
     good(sr_backup_secret_unpack(packed, &again, &err), &err);
     assert_memory_equal(one, again, sizeof(*one));
@@ -456,7 +456,7 @@ static void nobody_else_does(void **state)
     ring = (struct sr_archive_keyring){.secret = other_secret};
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     /* Not even under the name of another key. */
-    memcpy(other_secret->kek_id, world.secret->kek_id, SR_KEY_ID_BYTES);
+    memcpy(other_secret->wrapping_key_id, world.secret->wrapping_key_id, SR_KEY_ID_BYTES);
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_CORRUPT);
     other->public_half = world.public_halves[0];
     ring = (struct sr_archive_keyring){.recovery_private = other};

@@ -48,11 +48,11 @@ static void put_file(const void *data, size_t size, mode_t mode)
 
 static int read_kek(uint8_t out[SR_KEY_BYTES], struct sr_err *err)
 {
-    struct sr_keks *read = NULL;
-    int status = sr_keks_get(&(struct sr_kek_source){.file = path}, NULL, &read, err);
+    struct sr_master_keys *read = NULL;
+    int status = sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &read, err);
     if (status == SR_OK) {
         memcpy(out, read->keys[0], SR_KEY_BYTES);
-        sr_keks_free(read);
+        sr_master_keys_free(read);
     } else {
         assert_null(read);
     }

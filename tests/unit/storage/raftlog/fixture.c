@@ -65,7 +65,7 @@ int fx_set_up(void **state)
 
 void fx_rotate(void)
 {
-    struct sr_keks keks = {.count = 1};
+    struct sr_master_keys keks = {.count = 1};
     struct sr_err err;
     memcpy(keks.keys[0], kek, SR_KEY_BYTES);
     sr_check(sr_keyring_change(fx_keyring, keyring_path, &keks, SR_KEYRING_ROTATE, &err) == SR_OK);

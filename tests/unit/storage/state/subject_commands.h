@@ -26,7 +26,7 @@ static inline Strongroom__Command *configure(const char *pattern)
     Strongroom__ErasureConfigure *wanted = commands_alloc(sizeof(*wanted));
     strongroom__erasure_configure__init(wanted);
     wanted->patterns = list_add(NULL, &wanted->n_patterns, data_of(pattern).data);
-    wanted->random = data_of((const char *)fixture_kek);
+    wanted->random = data_of((const char *)fixture_master_key);
     command->erasure->configure = wanted;
     return command;
 }
@@ -38,7 +38,7 @@ static inline Strongroom__Command *erase(const char *subject)
     strongroom__erasure_erase__init(wanted);
     wanted->subject = data_of(subject);
     wanted->reason = command->actor;
-    wanted->random = data_of((const char *)fixture_kek);
+    wanted->random = data_of((const char *)fixture_master_key);
     command->erasure->erase = wanted;
     return command;
 }

@@ -221,7 +221,7 @@ static void pruning_takes_two_clocks_and_our_key(void **state)
     assert_int_equal(prune_at(fixture, 1, 999999), 0);
 
     struct sr_audit_link link = sr_store_audit_span(fixture->store).head;
-    assert_int_equal(sr_audit_mark_sign(&link, fixture_kek, &mark, NULL), SR_OK);
+    assert_int_equal(sr_audit_mark_sign(&link, fixture_master_key, &mark, NULL), SR_OK);
     assert_entries(pruning(&mark, 2), "");
     link.hash[0] ^= 1;
     assert_int_equal(sr_store_backup_secret(fixture->store, &secret, NULL), SR_OK);

@@ -179,13 +179,13 @@ static int verify_signed(struct sr_audit_span span, const struct sr_bytes *rows,
     struct sr_buf document = {0};
     struct sr_buf mark = {0};
     assert_true(span.base.number == 0 ||
-                sr_audit_mark_sign(&span.base, fixture_kek, &mark, err) == SR_OK);
+                sr_audit_mark_sign(&span.base, fixture_master_key, &mark, err) == SR_OK);
     link.number = span.head.number;
     link.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, span.head.hash};
     said.links = (Strongroom__V1__AuditLink *[]){&link};
     said.n_links = 1;
     said.mark = (ProtobufCBinaryData){mark.size, mark.data};
-    fixture_ok(sr_audit_proof_sign(&said, fixture_kek, &document, err), err);
+    fixture_ok(sr_audit_proof_sign(&said, fixture_master_key, &document, err), err);
     int status = verify(&document, rows, witness, err);
     sr_buf_close(&document);
     sr_buf_close(&mark);

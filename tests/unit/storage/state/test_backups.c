@@ -44,9 +44,9 @@ static void the_first_secret_counts(void **state)
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(secret->signing_seed[0], 3);
-    assert_int_equal(secret->kek[31], 3);
+    assert_int_equal(secret->wrapping_key[31], 3);
     assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->archive_kek_id.data, secret->kek_id, SR_KEY_ID_BYTES);
+    assert_memory_equal(record->archive_kek_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     strongroom__offsite_record__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
 }
@@ -71,17 +71,17 @@ static void after_a_removal_there_is_another_secret(void **state)
     fixture_flush(fixture);
     fixture_reopen(fixture);
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
-    assert_int_equal(secret->kek[0], 4);
+    assert_int_equal(secret->wrapping_key[0], 4);
     assert_int_equal(secret->signing_seed[0], 4);
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->archive_kek_id.data, secret->kek_id, SR_KEY_ID_BYTES);
+    assert_memory_equal(record->archive_kek_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     assert_int_equal(record->n_former, 1);
     assert_memory_equal(record->former[0]->public_key.data, before->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->former[0]->archive_kek_id.data, before->kek_id, SR_KEY_ID_BYTES);
+    assert_memory_equal(record->former[0]->archive_kek_id.data, before->wrapping_key_id, SR_KEY_ID_BYTES);
     assert_true(sr_backup_is_own_signer(record, before->public_key));
     assert_true(sr_backup_is_own_signer(record, secret->public_key));
-    assert_false(sr_backup_is_own_signer(record, before->kek));
+    assert_false(sr_backup_is_own_signer(record, before->wrapping_key));
     assert_false(sr_backup_can_decrypt(record, record->entry[0]));
     strongroom__offsite_record__free_unpacked(record, NULL);
     applied(fixture, claim("a", FULL, 5, 78));
@@ -505,7 +505,7 @@ static void the_record_survives(void **state)
     fixture_reopen(fixture);
     assert_catalog(fixture, "epoch 3: chain a/F claimed 1 last 1@9; entry a 1@9;");
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
-    assert_int_equal(secret->kek[0], 3);
+    assert_int_equal(secret->wrapping_key[0], 3);
     sr_backup_secret_free(secret);
 }
 
@@ -668,7 +668,7 @@ static void snapshots_carry_it(void **state)
     (void)stage(reader_of(fixture, false), &target, NULL);
     check_same_state(fixture, &target);
     fixture_ok(sr_store_backup_secret(target.store, &secret, &err), &err);
-    assert_int_equal(secret->kek[0], 3);
+    assert_int_equal(secret->wrapping_key[0], 3);
     sr_backup_secret_free(secret);
     /* And the other way on, from what was staged. */
     applied(fixture, claim("a", FULL, 5, 3));
