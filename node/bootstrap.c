@@ -132,7 +132,7 @@ static bool set_status(struct bootstrap *bootstrap, const char *text)
     (void)snprintf(message, sizeof(message), "STATUS=%s", text);
     sr_systemd_notify(message);
     /* The operator may start the next member only after this start or unseal has returned. */
-    sr_sealed_answer(NULL);
+    sr_sealed_respond(NULL);
     sr_systemd_ready();
     return true;
 }

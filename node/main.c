@@ -186,7 +186,7 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
         if (status != SR_NO_SPACE) {
             return status;
         }
-        sr_sealed_answer(err); /* an unseal does not wait */
+        sr_sealed_respond(err); /* an unseal does not wait */
         if (tries % TRIES_PER_LOG_LINE == 0) {
             sr_log(SR_LOG_ERROR, "node", "the start waits for space",
                    "reason=\"%s\" advice=\"make room for what the reason names\"", err->text);
@@ -203,14 +203,14 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     struct sr_err err = {0};
     struct sr_node *node = NULL;
     if (start_node(config, &node, &err) != SR_OK) {
-        sr_sealed_answer(&err);
+        sr_sealed_respond(&err);
         return exit_code("cannot start", &err);
     }
     if (node == NULL) {
         sr_log(SR_LOG_INFO, "node", "stopped", "");
         return EXIT_STOPPED;
     }
-    sr_sealed_answer(NULL);
+    sr_sealed_respond(NULL);
     running = node;
     if (atomic_exchange(&is_reload_owed, false)) {
         sr_node_ask_reload(node);
@@ -256,7 +256,7 @@ static int run_node(struct sr_config *config)
     sr_memory_configure(config->memory_limit_bytes);
     sr_systemd_notify("STATUS=joining the cluster");
     if (sr_join(config, &err) != SR_OK) {
-        sr_sealed_answer(&err);
+        sr_sealed_respond(&err);
         return exit_code("cannot join", &err);
     }
     log_reminders(config);

@@ -77,7 +77,7 @@ enum sr_grpc_code {
       "ask for it in pages, with limit")                                                           \
     X(TXN_TOO_LONG, INVALID_ARGUMENT,                                                              \
       "strongroom: a transaction that writes may look at 250000 keys: read ranges outside of it")  \
-    X(ANSWER_FORGOTTEN, ALREADY_EXISTS,                                                            \
+    X(RESULT_NOT_STORED, ALREADY_EXISTS,                                                            \
       "strongroom: the request with this id took effect, its answer was too large to keep")        \
     X(REQUEST_ID_REUSED, INVALID_ARGUMENT,                                                         \
       "strongroom: request ID was already used for a different request: nothing was written; use " \

@@ -41,7 +41,7 @@
  * packed byte takes less than 140 bytes of memory. */
 #define SR_APPLY_UNPACK_BYTES_MAX (640 * 1024 * 1024)
 /* A remembered answer of a request with an id; larger ones are remembered without content. */
-#define SR_REMEMBERED_ANSWER_BYTES_MAX (16 * 1024)
+#define SR_DEDUP_RESULT_BYTES_MAX (16 * 1024)
 /* How many request ids are remembered while any member's feature level is below 4. The oldest are
  * forgotten first. */
 #define SR_REMEMBERED_REQUESTS_MAX 65536
@@ -111,7 +111,7 @@
 #define SR_BODY_BYTES_SERVED_MAX ((size_t)48 * 1024 * 1024)
 /* Answers of all connections that are being made or sent: room for two of the largest. Beyond,
  * reads wait, and clients that hardly take their answers are cut off. */
-#define SR_ANSWER_BYTES_MAX ((size_t)512 * 1024 * 1024)
+#define SR_RESPONSE_BYTES_TOTAL_MAX ((size_t)512 * 1024 * 1024)
 /* One message of a client that sends several in a call. It has room for a watch of the longest
  * range. */
 #define SR_STREAM_MESSAGE_BYTES_MAX ((uint32_t)2 * SR_KEY_BYTES_MAX + 2048)

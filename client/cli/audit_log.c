@@ -30,13 +30,13 @@ static void *ask(struct sr_remote *remote, const char *method, const ProtobufCMe
                  const ProtobufCMessageDescriptor *descriptor, struct sr_err *err)
 {
     enum sr_grpc_code code = SR_GRPC_OK;
-    void *answer = sr_remote_call(remote, method, REMOTE_READ, request, descriptor, &code, err);
-    if (answer == NULL) {
+    void *response = sr_remote_call(remote, method, REMOTE_READ, request, descriptor, &code, err);
+    if (response == NULL) {
         err->status = code == SR_GRPC_DATA_LOSS ? SR_CORRUPT
                       : code == SR_GRPC_ABORTED ? SR_AGAIN
                                                 : SR_REFUSED;
     }
-    return answer;
+    return response;
 }
 
 static const Strongroom__V1__AuditStatusResponse *ask_status(struct sr_remote *remote,
@@ -50,12 +50,12 @@ static const Strongroom__V1__AuditStatusResponse *ask_status(struct sr_remote *r
 /* Find the entries that were moved since the node gave its proof. SR_AGAIN: there are none. */
 static int find_newly_moved(struct node_copy *node, struct sr_err *err)
 {
-    const Strongroom__V1__AuditStatusResponse *answer = ask_status(&node->remote, err);
+    const Strongroom__V1__AuditStatusResponse *response = ask_status(&node->remote, err);
     uint64_t at = node->copy.at.number;
     struct sr_audit_proof now = {0};
-    int status = answer == NULL
+    int status = response == NULL
                      ? err->status
-                     : sr_audit_proof_open((struct sr_bytes){answer->proof.data, answer->proof.len},
+                     : sr_audit_proof_open((struct sr_bytes){response->proof.data, response->proof.len},
                                            &now, err);
     if (status == SR_OK) {
         status = now.expiry.base.number <= at && at < now.mark.base.number
@@ -73,13 +73,13 @@ static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, 
         Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
         request.after = copy->at.number;
         sr_arena_reset(&node->remote.arena);
-        const Strongroom__V1__AuditReadResponse *answer =
+        const Strongroom__V1__AuditReadResponse *response =
             ask(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
                 &strongroom__v1__audit_read_response__descriptor, err);
-        if (answer == NULL) {
+        if (response == NULL) {
             return err->status;
         }
-        node->page = sr_reader_of(answer->blocks.data, answer->blocks.len);
+        node->page = sr_reader_of(response->blocks.data, response->blocks.len);
     }
     return sr_audit_block_read(&node->page, ret)
                ? SR_OK
@@ -128,17 +128,17 @@ static int too_many(struct sr_err *err)
 
 int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
 {
-    const Strongroom__V1__AuditStatusResponse *answer = ask_status(remote, err);
-    if (answer == NULL || log->count == AUDIT_COPIES_MAX) {
-        return answer == NULL ? err->status : too_many(err);
+    const Strongroom__V1__AuditStatusResponse *response = ask_status(remote, err);
+    if (response == NULL || log->count == AUDIT_COPIES_MAX) {
+        return response == NULL ? err->status : too_many(err);
     }
     if (log->policy == NULL) {
-        log->policy = policy_json(answer->policy);
-        log->configured = policy_json(answer->configured);
-        sr_buf_append(&log->proof, answer->proof.data, answer->proof.len);
+        log->policy = policy_json(response->policy);
+        log->configured = policy_json(response->configured);
+        sr_buf_append(&log->proof, response->proof.data, response->proof.len);
     }
-    if (answer->proof.len == 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log", remote->answered);
+    if (response->proof.len == 0) {
+        return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log", remote->last_endpoint);
     }
     struct node_copy *node = sr_zalloc(sizeof(*node));
     sr_remote_open_like(&node->remote, remote);
@@ -147,22 +147,22 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     node->copy.next = next_of_node;
     node->copy.is_current = true;
     log->copies[log->count++] = &node->copy;
-    return sr_audit_proof_open((struct sr_bytes){answer->proof.data, answer->proof.len},
+    return sr_audit_proof_open((struct sr_bytes){response->proof.data, response->proof.len},
                                &node->copy.proof, err);
 }
 
 int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
-    const Etcdserverpb__MemberListResponse *answer =
+    const Etcdserverpb__MemberListResponse *response =
         ask(remote, "/etcdserverpb.Cluster/MemberList", &request.base,
             &etcdserverpb__member_list_response__descriptor, err);
     size_t before = log->count;
     int status =
-        answer == NULL ? err->status : sr_err_set(err, SR_REFUSED, "no member has an address");
+        response == NULL ? err->status : sr_err_set(err, SR_REFUSED, "no member has an address");
     log->unreached = json_array();
-    for (size_t i = 0; answer != NULL && status != SR_CORRUPT && i < answer->n_members; i++) {
-        const Etcdserverpb__Member *member = answer->members[i];
+    for (size_t i = 0; response != NULL && status != SR_CORRUPT && i < response->n_members; i++) {
+        const Etcdserverpb__Member *member = response->members[i];
         struct sr_remote one = {0};
         if (member->n_clienturls == 0) {
             continue; /* it has never started */

@@ -58,11 +58,11 @@ static int disable_auth(struct invocation *call)
 static int show_status(struct invocation *call)
 {
     Etcdserverpb__AuthStatusRequest request = ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
-    const Etcdserverpb__AuthStatusResponse *answer =
+    const Etcdserverpb__AuthStatusResponse *response =
         invocation_ask(call, AUTH_SERVICE "AuthStatus", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_status_response__descriptor);
-    output_result(json_pack("{sb}", "enabled", answer->enabled), "authentication is %s\n",
-                  answer->enabled ? "on" : "off");
+    output_result(json_pack("{sb}", "enabled", response->enabled), "authentication is %s\n",
+                  response->enabled ? "on" : "off");
     return EXIT_DONE;
 }
 

@@ -17,7 +17,7 @@ enum {
     EXIT_CONFLICT = 4,
     EXIT_UNKNOWN = 5,
     EXIT_LOST = 6,
-    EXIT_NO_ANSWER = 7,
+    EXIT_NO_RESPONSE = 7,
 };
 
 /* All commands, and then one without a name. */

@@ -267,25 +267,25 @@ static int erase_subject(struct erase *erase)
     const char *method = erase->cancels    ? SERVICE "Cancel"
                          : erase->confirms ? SERVICE "Confirm"
                                            : SERVICE "Erase";
-    const Strongroom__V1__EraseResponse *answer =
+    const Strongroom__V1__EraseResponse *response =
         (const Strongroom__V1__EraseResponse *)sr_remote_call(
             &erase->remote, method, REMOTE_CHANGE, &request.base,
             &strongroom__v1__erase_response__descriptor, NULL, &erase->err);
-    if (answer != NULL && answer->hidden != NULL) {
-        if (!erase->cancels && answer->hidden->records == 0) {
+    if (response != NULL && response->hidden != NULL) {
+        if (!erase->cancels && response->hidden->records == 0) {
             output_warning("this subject has no current records: is it spelled right?");
         }
-        return await_targets(erase, answer->key_epoch,
-                             erase_print_hidden(answer->hidden, erase->cancels));
+        return await_targets(erase, response->key_epoch,
+                             erase_print_hidden(response->hidden, erase->cancels));
     }
-    if (answer == NULL || answer->erasure == NULL) {
+    if (response == NULL || response->erasure == NULL) {
         return sr_remote_fail(&erase->remote, &erase->err);
     }
-    if (!answer->erasure->had_key && answer->erasure->records == 0) {
+    if (!response->erasure->had_key && response->erasure->records == 0) {
         output_warning("this subject had neither a key nor records: is it spelled right?");
     }
-    return await_completion(erase, answer->erasure->number,
-                            erase_print_entry("erased", answer->erasure));
+    return await_completion(erase, response->erasure->number,
+                            erase_print_entry("erased", response->erasure));
 }
 
 int command_erase(int argc, char **argv)

@@ -62,12 +62,12 @@ static const void *field_at(const ProtobufCMessage *message, unsigned offset)
 
 static void learn_members(struct visit *visit)
 {
-    const ProtobufCMessage *answer = visit->answer;
-    const ProtobufCFieldDescriptor *fields = answer->descriptor->fields;
+    const ProtobufCMessage *response = visit->response;
+    const ProtobufCFieldDescriptor *fields = response->descriptor->fields;
     sr_check(fields[1].descriptor == &strongroom__v1__node_address__descriptor);
-    Etcdserverpb__ResponseHeader *const *header = field_at(answer, fields[0].offset);
-    Strongroom__V1__NodeAddress **const *members = field_at(answer, fields[1].offset);
-    const size_t *count = field_at(answer, fields[1].quantifier_offset);
+    Etcdserverpb__ResponseHeader *const *header = field_at(response, fields[0].offset);
+    Strongroom__V1__NodeAddress **const *members = field_at(response, fields[1].offset);
+    const size_t *count = field_at(response, fields[1].quantifier_offset);
     pthread_mutex_lock(&mutex);
     for (size_t i = 0; i < *count && i < SR_MEMBERS_MAX; i++) {
         const Strongroom__V1__NodeAddress *member = (*members)[i];
@@ -84,9 +84,9 @@ static void *run_visit(void *arg)
 {
     struct visit *visit = arg;
     const struct everyone *everyone = visit->everyone;
-    visit->answer = sr_remote_call(&visit->remote, everyone->method, REMOTE_IDEMPOTENT,
-                                   everyone->request, everyone->answer, NULL, &visit->err);
-    if (visit->answer != NULL) {
+    visit->response = sr_remote_call(&visit->remote, everyone->method, REMOTE_IDEMPOTENT,
+                                   everyone->request, everyone->response, NULL, &visit->err);
+    if (visit->response != NULL) {
         learn_members(visit);
         if (everyone->then != NULL) {
             everyone->then(visit);
@@ -99,7 +99,7 @@ static void *run_visit(void *arg)
  * nothing. */
 static size_t weight_of(const struct visit *visit)
 {
-    return visit->answer == NULL ? 0 : 1 + protobuf_c_message_get_packed_size(visit->answer);
+    return visit->response == NULL ? 0 : 1 + protobuf_c_message_get_packed_size(visit->response);
 }
 
 static int compare_visits(const void *first, const void *second)
@@ -117,7 +117,7 @@ static bool speaks_for(const struct visit *best, const struct visit *other)
     if (other->id == 0 || other->id != best->id) {
         return false;
     }
-    if (best->answer == NULL || other->answer != NULL) {
+    if (best->response == NULL || other->response != NULL) {
         return true;
     }
     bool agreed = other->number >= other->everyone->remote->endpoint_count;

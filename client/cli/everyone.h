@@ -22,7 +22,7 @@ struct visit {
     char *url;
     uint64_t id;                    /* of its member; 0: not known */
     const char *name;               /* likewise, or else the URL */
-    const ProtobufCMessage *answer; /* NULL: err says why */
+    const ProtobufCMessage *response; /* NULL: err says why */
     struct sr_err err;
     bool is_repeat;   /* another visit tells what became of its member */
     bool is_disputed; /* answers differ on whose it is: then it speaks for no member */
@@ -34,7 +34,7 @@ struct everyone {
     struct sr_remote *remote; /* with its command set */
     const char *method;
     const ProtobufCMessage *request;
-    const ProtobufCMessageDescriptor *answer; /* has the fields header and members */
+    const ProtobufCMessageDescriptor *response; /* has the fields header and members */
     bool only_endpoints;
     /* Called on the thread of a visit after its answer. It may take the answer back. Or NULL. */
     void (*then)(struct visit *visit);

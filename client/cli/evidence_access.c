@@ -34,11 +34,11 @@ static void add_role(struct evidence *evidence, json_t *rows, const char *user, 
     }
     Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
     request.role = role;
-    const Etcdserverpb__AuthRoleGetResponse *answer =
+    const Etcdserverpb__AuthRoleGetResponse *response =
         evidence_ask(evidence, AUTH_SERVICE "RoleGet", &request.base,
                      &etcdserverpb__auth_role_get_response__descriptor);
-    for (size_t i = 0; answer != NULL && i < answer->n_perm; i++) {
-        add_permission(rows, user, role, answer->perm[i]);
+    for (size_t i = 0; response != NULL && i < response->n_perm; i++) {
+        add_permission(rows, user, role, response->perm[i]);
     }
 }
 
@@ -47,13 +47,13 @@ static bool add_user(struct evidence *evidence, json_t *rows, char *user)
 {
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
     request.name = user;
-    const Etcdserverpb__AuthUserGetResponse *answer =
+    const Etcdserverpb__AuthUserGetResponse *response =
         evidence_ask(evidence, AUTH_SERVICE "UserGet", &request.base,
                      &etcdserverpb__auth_user_get_response__descriptor);
-    for (size_t i = 0; answer != NULL && i < answer->n_roles; i++) {
-        add_role(evidence, rows, user, answer->roles[i]);
+    for (size_t i = 0; response != NULL && i < response->n_roles; i++) {
+        add_role(evidence, rows, user, response->roles[i]);
     }
-    return answer != NULL;
+    return response != NULL;
 }
 
 void evidence_of_access(struct evidence *evidence)

@@ -94,12 +94,12 @@ const void *evidence_ask(struct evidence *evidence, const char *method,
                          const ProtobufCMessage *request, const ProtobufCMessageDescriptor *answer)
 {
     struct sr_err err = {0};
-    const void *said = sr_remote_call(&evidence->remote, method, REMOTE_READ,
+    const void *response = sr_remote_call(&evidence->remote, method, REMOTE_READ,
                                       request != NULL ? request : &empty.base, answer, NULL, &err);
-    if (said == NULL) {
+    if (response == NULL) {
         evidence_say(evidence, EVIDENCE_UNKNOWN, "The cluster did not tell: %s", err.text);
     }
-    return said;
+    return response;
 }
 
 const void *evidence_ask_member(struct evidence *evidence, size_t place, const char *method,
@@ -107,14 +107,14 @@ const void *evidence_ask_member(struct evidence *evidence, size_t place, const c
 {
     struct sr_remote *node = &evidence->nodes[place];
     struct sr_err err = {0};
-    const void *said =
+    const void *response =
         node->endpoint_count == 0 || node->advice != NULL
             ? NULL
             : sr_remote_call(node, method, REMOTE_READ, &empty.base, answer, NULL, &err);
-    if (said == NULL) {
+    if (response == NULL) {
         evidence_say(evidence, EVIDENCE_UNKNOWN, "Member %s did not tell%s%s",
                      member_name(evidence->members->members[place]),
                      err.status != SR_OK ? ": " : ".", err.text);
     }
-    return said;
+    return response;
 }

@@ -278,11 +278,11 @@ int invocation_fail(const struct invocation *call)
 
 const void *invocation_ask(struct invocation *call, const char *method, enum sr_remote_use use,
                            const ProtobufCMessage *request,
-                           const ProtobufCMessageDescriptor *answer)
+                           const ProtobufCMessageDescriptor *response_descriptor)
 {
     struct sr_err err = {0};
     open_remote(call);
-    const void *message = sr_remote_call(&call->remote, method, use, request, answer, NULL, &err);
+    const void *message = sr_remote_call(&call->remote, method, use, request, response_descriptor, NULL, &err);
     if (message == NULL) {
         give_up(call, sr_remote_fail(&call->remote, &err));
     }

@@ -55,7 +55,7 @@ struct strongroom_bytes invocation_word(const struct invocation *call, int index
 /* As sr_remote_call, but a failure is told, and ends the process. */
 const void *invocation_ask(struct invocation *call, const char *method, enum sr_remote_use use,
                            const ProtobufCMessage *request,
-                           const ProtobufCMessageDescriptor *answer);
+                           const ProtobufCMessageDescriptor *response_descriptor);
 /* Wait until the client has work or @fd is readable, but at most @timeout_ms, and do that work.
  * Both may be -1. Returns whether @fd is readable. */
 bool invocation_poll(struct invocation *call, int fd, int timeout_ms);

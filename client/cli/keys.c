@@ -168,12 +168,12 @@ static int confirm_range(struct invocation *call)
                    : output_failure(call->command, EXIT_USAGE, "check the key, and add --yes",
                                     "the range has %lld records; none was deleted", count);
     }
-    char answer[8] = "yes\n";
+    char input[8] = "yes\n";
     if (count > 1) {
         fprintf(stderr, "Delete %lld records? [y/N] ", count);
-        *answer = fgets(answer, sizeof(answer), stdin) != NULL ? *answer : 'n';
+        *input = fgets(input, sizeof(input), stdin) != NULL ? *input : 'n';
     }
-    return *answer == 'y' || *answer == 'Y'
+    return *input == 'y' || *input == 'Y'
                ? EXIT_DONE
                : output_failure(call->command, EXIT_FAILED, "check the key",
                                 "no record was deleted");

@@ -133,11 +133,11 @@ static int revoke_lease(struct invocation *call)
 static int list_leases(struct invocation *call)
 {
     Etcdserverpb__LeaseLeasesRequest request = ETCDSERVERPB__LEASE_LEASES_REQUEST__INIT;
-    const Etcdserverpb__LeaseLeasesResponse *answer =
+    const Etcdserverpb__LeaseLeasesResponse *response =
         invocation_ask(call, "/etcdserverpb.Lease/LeaseLeases", REMOTE_READ, &request.base,
                        &etcdserverpb__lease_leases_response__descriptor);
-    for (size_t i = 0; i < answer->n_leases; i++) {
-        uint64_t id = (uint64_t)answer->leases[i]->id;
+    for (size_t i = 0; i < response->n_leases; i++) {
+        uint64_t id = (uint64_t)response->leases[i]->id;
         output_result(json_pack("{so}", "lease", text_json_id(id)), "%" PRIx64 "\n", id);
     }
     return EXIT_DONE;

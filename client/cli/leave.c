@@ -101,7 +101,7 @@ static int move_leader(struct arguments *arguments, struct sr_err *err)
     }
     const Member *leader = members_by_id(members, members->leader);
     if (leader == NULL) {
-        sr_err_set(err, SR_AGAIN, "%s: this node knows no leader", arguments->remote.answered);
+        sr_err_set(err, SR_AGAIN, "%s: this node knows no leader", arguments->remote.last_endpoint);
         return EXIT_FAILED;
     }
     if (leader == member) {

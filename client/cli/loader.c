@@ -22,7 +22,7 @@ static void take_result(struct loader *loader, const struct strongroom_result *r
     if (loader->exit_code != EXIT_DONE) {
         return;
     }
-    if (result->code == STRONGROOM_OK || result->code == STRONGROOM_ANSWER_LOST) {
+    if (result->code == STRONGROOM_OK || result->code == STRONGROOM_RESPONSE_LOST) {
         progress_add(&loader->progress, (int64_t)count);
         return;
     }

@@ -167,7 +167,7 @@ static int add_member(struct arguments *arguments)
     }
     if (response != NULL && response->member == NULL) {
         sr_err_set(&err, SR_INVALID, "%s: an answer without the member",
-                   arguments->remote.answered);
+                   arguments->remote.last_endpoint);
     }
     if (response == NULL || response->member == NULL) {
         if (arguments->token_file != NULL) {

@@ -238,13 +238,13 @@ void members_print_summary(const Members *members)
                sr_alarm_name(alarm->alarm), member == NULL ? "all members" : member_name(member),
                alarm->member_id, alarm->index);
     }
-    const Member *answered =
+    const Member *responder =
         members->header == NULL ? NULL : members_by_id(members, members->header->member_id);
     if (members->scrub != NULL) {
-        print_scrub(answered == NULL ? "?" : member_name(answered), members->scrub);
+        print_scrub(responder == NULL ? "?" : member_name(responder), members->scrub);
     }
     for (size_t i = 0; i < members->n_warnings; i++) {
-        printf("warning           %s: %s\n", answered == NULL ? "?" : member_name(answered),
+        printf("warning           %s: %s\n", responder == NULL ? "?" : member_name(responder),
                members->warnings[i]);
     }
 }

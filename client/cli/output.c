@@ -244,8 +244,8 @@ static int exit_code_of(enum strongroom_code code)
         return EXIT_UNKNOWN;
     case STRONGROOM_EXPIRED:
         return EXIT_LOST;
-    case STRONGROOM_ANSWER_LOST:
-        return EXIT_NO_ANSWER;
+    case STRONGROOM_RESPONSE_LOST:
+        return EXIT_NO_RESPONSE;
     default:
         return EXIT_FAILED;
     }

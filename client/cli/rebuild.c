@@ -164,7 +164,7 @@ static int check_is_down(struct rebuild *rebuild, const Members *members, const 
         return sr_err_set(&rebuild->err, SR_REFUSED,
                           "%s: the leader still talks to %s (%" PRIx64 "): it runs, perhaps on "
                           "another machine; stop it first",
-                          rebuild->remote.answered, old->name, old->id);
+                          rebuild->remote.last_endpoint, old->name, old->id);
     }
     return SR_OK;
 }
@@ -194,7 +194,7 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
             &strongroom__v1__member_add_response__descriptor, NULL, &rebuild->err);
     if (response != NULL && response->member == NULL) {
         sr_err_set(&rebuild->err, SR_INVALID, "%s: an answer without the member",
-                   rebuild->remote.answered);
+                   rebuild->remote.last_endpoint);
     }
     if (response == NULL || response->member == NULL) {
         sr_err_prefix(&rebuild->err, "add the new member");
@@ -259,7 +259,7 @@ static int rebuild_node(struct rebuild *rebuild)
     const Members *members = members_fetch(&rebuild->remote, &rebuild->err);
     if (members != NULL && rebuild->remote.is_guessed && !is_ours(config->cluster.join, members)) {
         sr_err_set(&rebuild->err, SR_REFUSED, "%s: its cluster has none of cluster.join.peers",
-                   rebuild->remote.answered);
+                   rebuild->remote.last_endpoint);
         members = NULL;
     }
     if (members == NULL) {
@@ -269,7 +269,7 @@ static int rebuild_node(struct rebuild *rebuild)
         return SR_REFUSED;
     }
     if (rebuild->remote.is_guessed) { /* the other guesses may be of another cluster */
-        char *confirmed = sr_strdup(rebuild->remote.answered);
+        char *confirmed = sr_strdup(rebuild->remote.last_endpoint);
         sr_remote_redirect(&rebuild->remote, &confirmed, 1);
         sr_free(confirmed);
     }

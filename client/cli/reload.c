@@ -33,20 +33,20 @@ static void put_names(json_t *object, const char *field, const char *title, char
 /* Returns whether the node has taken its file. */
 static bool report(const struct visit *visit)
 {
-    const Strongroom__V1__ReloadResponse *answer = (const void *)visit->answer;
-    const char *error = answer == NULL ? visit->err.text : answer->refusal;
-    bool done = answer != NULL && *error == '\0';
+    const Strongroom__V1__ReloadResponse *response = (const void *)visit->response;
+    const char *error = response == NULL ? visit->err.text : response->refusal;
+    bool done = response != NULL && *error == '\0';
     json_t *object = json_pack("{sssssbss*}", "member", visit->name, "endpoint", visit->url,
                                "reloaded", done, "error", done ? NULL : error);
     output_result(NULL, "%s: %s%s\n", visit->name,
                   !done                   ? "NOT RELOADED: "
-                  : answer->n_changed > 0 ? "reloaded"
+                  : response->n_changed > 0 ? "reloaded"
                                           : "nothing has changed",
                   error);
     if (done) {
-        put_names(object, "changed", "changed", answer->changed, answer->n_changed);
-        put_names(object, "needs_restart", "needs a restart", answer->needs_restart,
-                  answer->n_needs_restart);
+        put_names(object, "changed", "changed", response->changed, response->n_changed);
+        put_names(object, "needs_restart", "needs a restart", response->needs_restart,
+                  response->n_needs_restart);
     }
     output_result(object, "%s", "");
     return done;
@@ -59,7 +59,7 @@ int command_reload(int argc, char **argv)
     struct everyone everyone = {.remote = &remote,
                                 .method = "/strongroom.v1.Node/Reload",
                                 .request = &request.base,
-                                .answer = &strongroom__v1__reload_response__descriptor};
+                                .response = &strongroom__v1__reload_response__descriptor};
     int code = everyone_open(argc, argv, print_help, &everyone, NULL);
     if (code == EXIT_DONE) {
         sr_remote_allow_key_source(&remote, 1); /* a node tests a new kek_command */

@@ -15,7 +15,7 @@
 
 #define DEFAULT_ENDPOINT "https://127.0.0.1:2379"
 #define DEFAULT_TIMEOUT  "10"
-#define ANSWER_BYTES_MAX ((size_t)256 * 1024 * 1024)
+#define RESPONSE_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define PASSWORD_ADVICE  "type it at a terminal, or use --password-file or STRONGROOM_PASSWORD"
 #define SETTINGS_ADVICE  "`strongroom profile --help` says where settings come from"
 
@@ -138,7 +138,7 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
     struct sr_err err = {0};
     const char **settings = remote->settings;
     remote->command = command;
-    sr_arena_init(&remote->arena, ANSWER_BYTES_MAX);
+    sr_arena_init(&remote->arena, RESPONSE_BYTES_MAX);
     if (node_settings_take(remote, &err) != SR_OK ||
         settings_complete(settings, remote->profile, &err) != SR_OK) {
         return output_failure(command, EXIT_USAGE, SETTINGS_ADVICE, "%s", err.text);
@@ -169,7 +169,7 @@ void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other
                                  .timeout_ms = other->timeout_ms,
                                  .has_default_timeout = other->has_default_timeout};
     memcpy(remote->settings, other->settings, sizeof(remote->settings));
-    sr_arena_init(&remote->arena, ANSWER_BYTES_MAX);
+    sr_arena_init(&remote->arena, RESPONSE_BYTES_MAX);
     if (other->password != NULL) {
         remote->password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
         memcpy(remote->password, other->password, INPUT_PASSWORD_BYTES);

@@ -65,7 +65,7 @@ struct sr_remote {
     size_t endpoint_count;
     unsigned timeout_ms;
     bool has_default_timeout;  /* no option, variable, or profile gave one */
-    const char *answered;      /* the endpoint that answered last */
+    const char *last_endpoint;      /* the endpoint that answered last */
     struct strongroom *client; /* of the endpoint client_url: a command that polls logs in once */
     char *client_url;
     enum strongroom_code code; /* of the last call */
@@ -103,7 +103,7 @@ enum sr_remote_use {
  * where. @ret_code, which may be NULL, is the server's code, or UNAVAILABLE. */
 ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
                                  enum sr_remote_use use, const ProtobufCMessage *request,
-                                 const ProtobufCMessageDescriptor *answer,
+                                 const ProtobufCMessageDescriptor *response_descriptor,
                                  enum sr_grpc_code *ret_code, struct sr_err *err);
 /* Tell @err, and what to do after the last call. Returns the exit code. */
 int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err);

@@ -39,10 +39,10 @@ static const char *grpc_code_name(int code)
     return (size_t)code < sizeof(names) / sizeof(names[0]) ? names[code] : "?";
 }
 
-static bool is_error(const struct strongroom_result *answer, enum sr_api_error error)
+static bool is_error(const struct strongroom_result *result, enum sr_api_error error)
 {
-    return answer->grpc_code == (int)sr_api_error_code(error) &&
-           strcmp(answer->message, sr_api_error_text(error)) == 0;
+    return result->grpc_code == (int)sr_api_error_code(error) &&
+           strcmp(result->message, sr_api_error_text(error)) == 0;
 }
 
 /* The library's own advice is for programmers. */
@@ -58,7 +58,7 @@ const char *sr_remote_advice(const struct strongroom_result *result)
     switch (result->code) {
     case STRONGROOM_OUTCOME_UNKNOWN:
         return "look whether the change is there, before you make it again";
-    case STRONGROOM_ANSWER_LOST:
+    case STRONGROOM_RESPONSE_LOST:
         return "do not make the change again: read what is there now";
     case STRONGROOM_TIMEOUT:
         return "see with `strongroom status` whether there is a leader, or raise --timeout";
@@ -93,50 +93,50 @@ int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
 }
 
 /* Whether the same call may be tried at the next endpoint. */
-static bool may_go_on(const struct strongroom_result *answer, enum sr_remote_use use)
+static bool can_try_next(const struct strongroom_result *result, enum sr_remote_use use)
 {
-    bool is_unserved = answer->code == STRONGROOM_UNAVAILABLE || answer->code == STRONGROOM_TIMEOUT;
-    if ((is_unserved && answer->grpc_code == 0) || is_error(answer, SR_API_UNHEALTHY) ||
-        is_error(answer, SR_API_NOT_FOR_LEARNER) || is_error(answer, SR_API_STOPPED)) {
+    bool is_unavailable = result->code == STRONGROOM_UNAVAILABLE || result->code == STRONGROOM_TIMEOUT;
+    if ((is_unavailable && result->grpc_code == 0) || is_error(result, SR_API_UNHEALTHY) ||
+        is_error(result, SR_API_NOT_FOR_LEARNER) || is_error(result, SR_API_STOPPED)) {
         return true;
     }
     if (use == REMOTE_WHERE_ABLE) {
-        return answer->grpc_code == SR_GRPC_FAILED_PRECONDITION;
+        return result->grpc_code == SR_GRPC_FAILED_PRECONDITION;
     }
     return use != REMOTE_CHANGE &&
-           (is_unserved || answer->code == STRONGROOM_PROTOCOL ||
-            answer->code == STRONGROOM_OUTCOME_UNKNOWN || answer->grpc_code == SR_GRPC_UNAVAILABLE);
+           (is_unavailable || result->code == STRONGROOM_PROTOCOL ||
+            result->code == STRONGROOM_OUTCOME_UNKNOWN || result->grpc_code == SR_GRPC_UNAVAILABLE);
 }
 
-static void add_reason(struct sr_err *err, const struct sr_remote *remote,
-                       const struct strongroom_result *answer)
+static void append_error(struct sr_err *err, const struct sr_remote *remote,
+                       const struct strongroom_result *result)
 {
     size_t used = strlen(err->text);
     char code[32] = "";
-    if (answer->grpc_code != 0) {
-        snprintf(code, sizeof(code), " (%s)", grpc_code_name(answer->grpc_code));
+    if (result->grpc_code != 0) {
+        snprintf(code, sizeof(code), " (%s)", grpc_code_name(result->grpc_code));
     }
-    const char *named = answer->grpc_code == 0 ? strstr(answer->message, remote->answered) : NULL;
+    const char *named = result->grpc_code == 0 ? strstr(result->message, remote->last_endpoint) : NULL;
     snprintf(err->text + used, sizeof(err->text) - used, "%s%s%s%s%s%s", used == 0 ? "" : "; ",
-             named != NULL ? "" : remote->answered, named != NULL ? "" : ": ",
-             named != NULL ? named : answer->message, code,
+             named != NULL ? "" : remote->last_endpoint, named != NULL ? "" : ": ",
+             named != NULL ? named : result->message, code,
              remote->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)" : "");
     err->status = SR_REFUSED;
 }
 
 /* ---- Calls ---- */
 
-static ProtobufCMessage *take_answer(struct sr_remote *remote,
-                                     const struct strongroom_result *answer,
+static ProtobufCMessage *unpack_response(struct sr_remote *remote,
+                                     const struct strongroom_result *result,
                                      const ProtobufCMessageDescriptor *descriptor,
                                      struct sr_err *err)
 {
     struct sr_err reason = {0};
     ProtobufCMessage *message =
-        sr_message_unpack(descriptor, &remote->arena, (const uint8_t *)answer->packed.data,
-                          answer->packed.size, &reason);
+        sr_message_unpack(descriptor, &remote->arena, (const uint8_t *)result->packed.data,
+                          result->packed.size, &reason);
     if (message == NULL) {
-        sr_err_set(err, SR_INVALID, "%s: the answer is not valid: %s", remote->answered,
+        sr_err_set(err, SR_INVALID, "%s: the answer is not valid: %s", remote->last_endpoint,
                    reason.text);
     }
     return message;
@@ -151,10 +151,10 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
 /* Whether the same call will soon work. A cluster that has just started has no record to change
  * yet. And one that is removing a member does not remove another one meanwhile. Neither call had an
  * effect. */
-static bool is_not_yet(const struct strongroom_result *answer)
+static bool is_transient(const struct strongroom_result *result)
 {
-    return is_error(answer, SR_API_CLUSTER_UNKNOWN) || is_error(answer, SR_API_BACKUP_NO_CATALOG) ||
-           is_error(answer, SR_API_MEMBER_LEAVING) || is_error(answer, SR_API_AUTH_PENDING);
+    return is_error(result, SR_API_CLUSTER_UNKNOWN) || is_error(result, SR_API_BACKUP_NO_CATALOG) ||
+           is_error(result, SR_API_MEMBER_LEAVING) || is_error(result, SR_API_AUTH_PENDING);
 }
 
 /* One call, and its result. */
@@ -165,12 +165,12 @@ struct call {
     struct sr_buf packed;
     const ProtobufCMessageDescriptor *descriptor;
     enum sr_grpc_code code;
-    bool is_not_yet;
-    bool may_have_happened; /* at any endpoint */
+    bool is_transient;
+    bool outcome_unknown; /* at any endpoint */
 };
 
 /* The caller frees the result. A client that has failed is not used again: it would back off. */
-static const struct strongroom_result *ask_one(struct call *call, const char *url)
+static const struct strongroom_result *call_endpoint(struct call *call, const char *url)
 {
     struct sr_remote *remote = call->remote;
     const struct strongroom_result *result = NULL;
@@ -194,30 +194,30 @@ static const struct strongroom_result *ask_one(struct call *call, const char *ur
     return result;
 }
 
-static ProtobufCMessage *ask_in_turn(struct call *call, struct sr_err *err)
+static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
 {
     struct sr_remote *remote = call->remote;
     ProtobufCMessage *message = NULL;
-    bool go_on = true;
+    bool try_next = true;
     err->text[0] = 0;
-    for (size_t i = 0; i < remote->endpoint_count && go_on; i++) {
-        remote->answered = remote->endpoints[i];
-        const struct strongroom_result *answer = ask_one(call, remote->answered);
-        bool is_answered = answer->code == STRONGROOM_OK || answer->grpc_code != 0;
-        call->code = is_answered ? (enum sr_grpc_code)answer->grpc_code : SR_GRPC_UNAVAILABLE;
-        call->is_not_yet = is_not_yet(answer);
-        call->may_have_happened |= answer->code == STRONGROOM_OUTCOME_UNKNOWN;
-        remote->code = answer->code;
+    for (size_t i = 0; i < remote->endpoint_count && try_next; i++) {
+        remote->last_endpoint = remote->endpoints[i];
+        const struct strongroom_result *result = call_endpoint(call, remote->last_endpoint);
+        bool has_response = result->code == STRONGROOM_OK || result->grpc_code != 0;
+        call->code = has_response ? (enum sr_grpc_code)result->grpc_code : SR_GRPC_UNAVAILABLE;
+        call->is_transient = is_transient(result);
+        call->outcome_unknown |= result->code == STRONGROOM_OUTCOME_UNKNOWN;
+        remote->code = result->code;
         remote->advice = NULL;
-        go_on = false;
-        if (answer->code == STRONGROOM_OK) {
-            message = take_answer(remote, answer, call->descriptor, err);
+        try_next = false;
+        if (result->code == STRONGROOM_OK) {
+            message = unpack_response(remote, result, call->descriptor, err);
         } else {
-            add_reason(err, remote, answer);
-            remote->advice = sr_remote_advice(answer);
-            go_on = may_go_on(answer, call->use) && !call->is_not_yet;
+            append_error(err, remote, result);
+            remote->advice = sr_remote_advice(result);
+            try_next = can_try_next(result, call->use) && !call->is_transient;
         }
-        strongroom_result_free(answer);
+        strongroom_result_free(result);
     }
     return message;
 }
@@ -229,20 +229,20 @@ static uint64_t now_ms(void)
 
 ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
                                  enum sr_remote_use use, const ProtobufCMessage *request,
-                                 const ProtobufCMessageDescriptor *answer_descriptor,
+                                 const ProtobufCMessageDescriptor *response_descriptor,
                                  enum sr_grpc_code *ret_code, struct sr_err *err)
 {
-    struct call call = {.remote = remote, .use = use, .descriptor = answer_descriptor};
+    struct call call = {.remote = remote, .use = use, .descriptor = response_descriptor};
     snprintf(call.path, sizeof(call.path), "%s%s", *method == '/' ? "" : SERVICE, method);
     pack_request(&call.packed, request);
     uint64_t deadline_ms = now_ms() + remote->timeout_ms;
-    ProtobufCMessage *message = ask_in_turn(&call, err);
+    ProtobufCMessage *message = try_endpoints(&call, err);
     /* The last try gets all of the timeout, too: cut short, its outcome would be unknown. */
-    while (message == NULL && call.is_not_yet && now_ms() + PAUSE_MS < deadline_ms) {
+    while (message == NULL && call.is_transient && now_ms() + PAUSE_MS < deadline_ms) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
-        message = ask_in_turn(&call, err);
+        message = try_endpoints(&call, err);
     }
-    if (message == NULL && call.may_have_happened) {
+    if (message == NULL && call.outcome_unknown) {
         remote->code = STRONGROOM_OUTCOME_UNKNOWN;
     }
     if (ret_code != NULL) {

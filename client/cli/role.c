@@ -150,15 +150,15 @@ static int get_role(struct invocation *call)
     static const char *const titles[] = {"KEY", "ACCESS", "RANGE"};
     Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
     request.role = call->words[0];
-    const Etcdserverpb__AuthRoleGetResponse *answer =
+    const Etcdserverpb__AuthRoleGetResponse *response =
         invocation_ask(call, AUTH_SERVICE "RoleGet", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_role_get_response__descriptor);
     struct output_table table = {0};
     if (!output_is_json()) {
         output_table_open(&table, titles, 3);
     }
-    for (size_t i = 0; i < answer->n_perm; i++) {
-        print_permission(&table, answer->perm[i]);
+    for (size_t i = 0; i < response->n_perm; i++) {
+        print_permission(&table, response->perm[i]);
     }
     output_table_close(&table);
     return EXIT_DONE;
@@ -181,10 +181,10 @@ static int delete_role(struct invocation *call)
 static int list_roles(struct invocation *call)
 {
     Etcdserverpb__AuthRoleListRequest request = ETCDSERVERPB__AUTH_ROLE_LIST_REQUEST__INIT;
-    const Etcdserverpb__AuthRoleListResponse *answer =
+    const Etcdserverpb__AuthRoleListResponse *response =
         invocation_ask(call, AUTH_SERVICE "RoleList", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_role_list_response__descriptor);
-    return auth_print_names("roles", answer->roles, answer->n_roles);
+    return auth_print_names("roles", response->roles, response->n_roles);
 }
 
 int command_role(int argc, char **argv)

@@ -31,12 +31,12 @@ static void wait_until_closed(struct visit *visit)
     while (sr_clock_monotonic_ns() < until_ns) {
         (void)sr_clock_sleep(LOOK_MS, NULL);
         if (sr_remote_call(&visit->remote, everyone->method, REMOTE_IDEMPOTENT, everyone->request,
-                           everyone->answer, NULL, &visit->err) == NULL &&
+                           everyone->response, NULL, &visit->err) == NULL &&
             visit->remote.code == STRONGROOM_UNAVAILABLE && sr_clock_monotonic_ns() < until_ns) {
             return;
         }
     }
-    visit->answer = NULL;
+    visit->response = NULL;
     sr_err_set(&visit->err, SR_TIMEOUT, "it has agreed, but its port was not seen to close");
 }
 
@@ -45,7 +45,7 @@ static int report(const struct everyone *everyone)
     size_t failed = 0;
     for (size_t i = 0; i < everyone->count; i++) {
         const struct visit *visit = everyone->visits[i];
-        bool done = visit->answer != NULL;
+        bool done = visit->response != NULL;
         if (!visit->is_repeat) {
             failed += !done;
             output_result(json_pack("{sssssbss*}", "member", visit->name, "endpoint", visit->url,
@@ -70,7 +70,7 @@ int command_seal(int argc, char **argv)
     struct everyone everyone = {.remote = &remote,
                                 .method = "/strongroom.v1.Node/Seal",
                                 .request = &request.base,
-                                .answer = &strongroom__v1__seal_response__descriptor,
+                                .response = &strongroom__v1__seal_response__descriptor,
                                 .then = wait_until_closed};
     int code = everyone_open(argc, argv, print_help, &everyone, &request.reason);
     if (code == EXIT_DONE) {

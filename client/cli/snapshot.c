@@ -92,7 +92,7 @@ static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err 
         remote, "OffsiteStatus", REMOTE_READ, &request.base,
         &strongroom__v1__offsite_status_response__descriptor, NULL, err);
     if (status != NULL && status->record == NULL) {
-        (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue", remote->answered);
+        (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue", remote->last_endpoint);
         return NULL;
     }
     return status;

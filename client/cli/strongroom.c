@@ -169,7 +169,7 @@ int main(int argc, char **argv)
     }
     int code = command->run(argc - 1, argv + 1);
     if (code == EXIT_DONE && (fflush(stdout) != 0 || ferror(stdout))) {
-        return output_failure("strongroom", EXIT_NO_ANSWER,
+        return output_failure("strongroom", EXIT_NO_RESPONSE,
                               "check that the output has room where it goes",
                               "the answer could not be printed");
     }

@@ -58,18 +58,18 @@ static int unseal(const struct sr_config *config)
                                             : "start strongroomd, or read its log",
                               "no sealed node answers at %s/unseal: %s", dir, strerror(-fd));
     }
-    char answer[SR_ERR_TEXT_MAX + 1] = "";
-    bool is_answered = send(fd, SR_UNSEAL_REQUEST, strlen(SR_UNSEAL_REQUEST), MSG_NOSIGNAL) > 0 &&
-                       recv(fd, answer, sizeof(answer) - 1, 0) > 0;
+    char response[SR_ERR_TEXT_MAX + 1] = "";
+    bool has_response = send(fd, SR_UNSEAL_REQUEST, strlen(SR_UNSEAL_REQUEST), MSG_NOSIGNAL) > 0 &&
+                       recv(fd, response, sizeof(response) - 1, 0) > 0;
     close(fd);
-    if (!is_answered) {
+    if (!has_response) {
         return output_failure(COMMAND, EXIT_UNKNOWN, "read its log, and try again",
                               "%s gave no answer", config->name);
     }
-    return strcmp(answer, SR_UNSEAL_DONE) == 0
+    return strcmp(response, SR_UNSEAL_DONE) == 0
                ? report_done(config, true)
                : output_failure(COMMAND, EXIT_FAILED, "remove that cause, and unseal again",
-                                "%s stays sealed: %s", config->name, answer);
+                                "%s stays sealed: %s", config->name, response);
 }
 
 int command_unseal(int argc, char **argv)

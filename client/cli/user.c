@@ -123,10 +123,10 @@ static int get_user(struct invocation *call)
 {
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
     request.name = call->words[0];
-    const Etcdserverpb__AuthUserGetResponse *answer =
+    const Etcdserverpb__AuthUserGetResponse *response =
         invocation_ask(call, AUTH_SERVICE "UserGet", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_user_get_response__descriptor);
-    return auth_print_names("roles", answer->roles, answer->n_roles);
+    return auth_print_names("roles", response->roles, response->n_roles);
 }
 
 static int delete_user(struct invocation *call)
@@ -146,10 +146,10 @@ static int unlock_user(struct invocation *call)
 static int list_users(struct invocation *call)
 {
     Etcdserverpb__AuthUserListRequest request = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
-    const Etcdserverpb__AuthUserListResponse *answer =
+    const Etcdserverpb__AuthUserListResponse *response =
         invocation_ask(call, AUTH_SERVICE "UserList", REMOTE_READ, &request.base,
                        &etcdserverpb__auth_user_list_response__descriptor);
-    return auth_print_names("users", answer->users, answer->n_users);
+    return auth_print_names("users", response->users, response->n_users);
 }
 
 int command_user(int argc, char **argv)

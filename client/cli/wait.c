@@ -67,7 +67,7 @@ static int ask_itself(struct wait *wait, const Member *known)
     }
     const Member *member = members_by_id(members, known->id);
     if (member == NULL || members->header == NULL || members->header->member_id != known->id) {
-        return sr_err_set(&wait->reason, SR_AGAIN, "%s: another node answers", wait->own.answered);
+        return sr_err_set(&wait->reason, SR_AGAIN, "%s: another node answers", wait->own.last_endpoint);
     }
     return judge_member(wait, members, member);
 }

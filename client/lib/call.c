@@ -49,7 +49,7 @@ struct call *call_new(struct strongroom *client, void *task)
     call->is_chore = true;
     call->task = task;
     call->deadline_ms = CALL_NEVER;
-    call->input = &call->answer;
+    call->input = &call->response_buf;
     call->url[0] = 0;
     call->message[0] = 0;
     return call;
@@ -58,7 +58,7 @@ struct call *call_new(struct strongroom *client, void *task)
 static void free_call(struct call *call)
 {
     sr_buf_close(&call->request);
-    sr_buf_close(&call->answer);
+    sr_buf_close(&call->response_buf);
     sr_arena_close(&call->arena);
     sr_arena_close(&call->scratch);
     sr_free(call);
@@ -104,7 +104,7 @@ void call_drop(struct call *call)
     run_once(call, &call->cleanup);
     client->references--;
     if (client->is_closed || client->spare_count == SPARE_CALLS_MAX ||
-        call->request.capacity > SPARE_BYTES_MAX || call->answer.capacity > SPARE_BYTES_MAX) {
+        call->request.capacity > SPARE_BYTES_MAX || call->response_buf.capacity > SPARE_BYTES_MAX) {
         free_call(call);
         return;
     }
@@ -267,10 +267,10 @@ bool call_unpack(struct call *call, const ProtobufCMessageDescriptor *descriptor
     return call->response != NULL;
 }
 
-static void unpack_answer(struct call *call)
+static void unpack_response(struct call *call)
 {
-    struct sr_bytes packed = {call->answer.data + GRPC_PREFIX_BYTES,
-                              call->answer.size - GRPC_PREFIX_BYTES};
+    struct sr_bytes packed = {call->response_buf.data + GRPC_PREFIX_BYTES,
+                              call->response_buf.size - GRPC_PREFIX_BYTES};
     bool is_long = packed.size > LOCKED_UNPACK_BYTES_MAX && !call->is_chore;
     if (is_long) {
         client_unlock(call->client);
@@ -287,7 +287,7 @@ bool call_advance(struct call *call)
     sr_list_remove(&call->link);
     call->state = CALL_HELD;
     if (call_is_ok(call) && call->method.response != NULL && !call_has(call, CALL_STREAM)) {
-        unpack_answer(call);
+        unpack_response(call);
     }
     run_once(call, &call->then);
     if (call->state != CALL_HELD) {

@@ -111,7 +111,7 @@ struct call {
 
     /* From here on nothing is cleared when the call is used again. */
     struct sr_buf request;
-    struct sr_buf answer;
+    struct sr_buf response_buf;
     struct sr_arena arena;   /* lives until the next answer */
     struct sr_arena scratch; /* lives as long as the call */
     char url[CALL_URL_BYTES];

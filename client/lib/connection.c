@@ -226,7 +226,7 @@ void connection_send(struct endpoint *endpoint, struct call *call)
                                      .login = client->login.number,
                                      .grpc_code = -1};
     memcpy(call->url, endpoint->address.url, strlen(endpoint->address.url) + 1);
-    sr_buf_clear(&call->answer);
+    sr_buf_clear(&call->response_buf);
     sr_list_remove(&call->link);
     sr_list_append(&endpoint->connection.calls, &call->link);
     endpoint->connection.open_streams++;

@@ -73,7 +73,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     }
     note_progress(endpoint, call);
     call->attempt.has_data = true;
-    if (call->answer.size + size > GRPC_MESSAGE_BYTES_MAX) {
+    if (call->response_buf.size + size > GRPC_MESSAGE_BYTES_MAX) {
         call_fail(call, STRONGROOM_LIMIT, "the answer is larger than 256 MiB");
     } else if (!sr_buf_try_append(call->input, data, size)) {
         call_lacks_memory(call);
@@ -85,10 +85,10 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     return 0;
 }
 
-static bool has_one_message(const struct sr_buf *answer)
+static bool has_one_message(const struct sr_buf *response_buf)
 {
-    return answer->size >= GRPC_PREFIX_BYTES && answer->data[0] == 0 &&
-           sr_get_u32(answer->data + 1) == answer->size - GRPC_PREFIX_BYTES;
+    return response_buf->size >= GRPC_PREFIX_BYTES && response_buf->data[0] == 0 &&
+           sr_get_u32(response_buf->data + 1) == response_buf->size - GRPC_PREFIX_BYTES;
 }
 
 static void end_attempt(struct endpoint *endpoint, struct call *call, uint32_t http2_error)
@@ -102,7 +102,7 @@ static void end_attempt(struct endpoint *endpoint, struct call *call, uint32_t h
         }
         retry_refused(call);
     } else if (attempt->grpc_code == 0 &&
-               (call_has(call, CALL_STREAM) || has_one_message(&call->answer))) {
+               (call_has(call, CALL_STREAM) || has_one_message(&call->response_buf))) {
         call_finish(call);
     } else if (attempt->grpc_code == 0) {
         call_fail(call, STRONGROOM_PROTOCOL, "the answer is not one gRPC message");

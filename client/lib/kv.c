@@ -108,30 +108,30 @@ int64_t kv_revision(struct call *call, const Etcdserverpb__ResponseHeader *heade
     return header == NULL ? 0 : header->revision;
 }
 
-static bool is_answer_to(const ProtobufCMessage *message, const struct method *method)
+static bool is_response_to(const ProtobufCMessage *message, const struct method *method)
 {
     return message != NULL && message->descriptor == method->response;
 }
 
 /* Returns the header of @message, which is the answer to one get, put or delete. */
-static const Etcdserverpb__ResponseHeader *take_response(struct call *call, const void *message,
+static const Etcdserverpb__ResponseHeader *read_op_response(struct call *call, const void *message,
                                                          struct strongroom_response *ret)
 {
     const Etcdserverpb__RangeResponse *get = message;
     const Etcdserverpb__PutResponse *put = message;
     const Etcdserverpb__DeleteRangeResponse *delete = message;
-    if (is_answer_to(message, &method_range)) {
+    if (is_response_to(message, &method_range)) {
         *ret = (struct strongroom_response){kv_records(call, get->kvs, get->n_kvs), get->n_kvs,
                                             get->count, get->more};
         return get->header;
     }
-    if (is_answer_to(message, &method_put)) {
+    if (is_response_to(message, &method_put)) {
         size_t count = put->prev_kv != NULL;
         *ret = (struct strongroom_response){.records = kv_records(call, &put->prev_kv, count),
                                             .record_count = count};
         return put->header;
     }
-    if (is_answer_to(message, &method_delete)) {
+    if (is_response_to(message, &method_delete)) {
         *ret = (struct strongroom_response){kv_records(call, delete->prev_kvs, delete->n_prev_kvs),
                                             delete->n_prev_kvs, delete->deleted, false};
         return delete->header;
@@ -140,12 +140,12 @@ static const Etcdserverpb__ResponseHeader *take_response(struct call *call, cons
     return NULL;
 }
 
-static const Etcdserverpb__ResponseHeader *take_answer(struct call *call, const void *message)
+static const Etcdserverpb__ResponseHeader *read_response(struct call *call, const void *message)
 {
     struct strongroom_result *result = &call->result;
-    if (!is_answer_to(message, &method_txn)) {
+    if (!is_response_to(message, &method_txn)) {
         struct strongroom_response one = {0};
-        const Etcdserverpb__ResponseHeader *header = take_response(call, message, &one);
+        const Etcdserverpb__ResponseHeader *header = read_op_response(call, message, &one);
         result->records = one.records;
         result->record_count = call_is_ok(call) ? one.record_count : 0;
         result->count = one.count;
@@ -156,7 +156,7 @@ static const Etcdserverpb__ResponseHeader *take_answer(struct call *call, const 
     struct strongroom_response *all =
         call_alloc(call, &call->arena, txn->n_responses * sizeof(*all));
     for (size_t i = 0; all != NULL && i < txn->n_responses; i++) {
-        (void)take_response(call, txn->responses[i]->response_range, &all[i]);
+        (void)read_op_response(call, txn->responses[i]->response_range, &all[i]);
     }
     result->succeeded = txn->succeeded;
     result->responses = all;
@@ -171,9 +171,9 @@ bool kv_take(struct call *call)
         return false;
     }
     if (call->fence == NULL) {
-        call->result.revision = kv_revision(call, take_answer(call, call->response));
+        call->result.revision = kv_revision(call, read_response(call, call->response));
     } else if (fenced->succeeded) {
-        (void)take_answer(call,
+        (void)read_response(call,
                           fenced->n_responses == 1 ? fenced->responses[0]->response_range : NULL);
         call->result.revision = kv_revision(call, fenced->header);
     } else {

@@ -56,7 +56,7 @@ static void wipe_login(struct call *call)
 {
     call->client->login.call = NULL;
     sr_buf_wipe(&call->request);
-    sr_buf_wipe(&call->answer);
+    sr_buf_wipe(&call->response_buf);
 }
 
 void login_reset(struct strongroom *client)

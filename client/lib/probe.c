@@ -42,7 +42,7 @@ static void ask(struct call *call, const struct method *method, call_step *then)
 }
 
 /* The endpoint of @call, if its node has answered or refused. Otherwise NULL. */
-static struct endpoint *answering(struct call *call)
+static struct endpoint *responding_endpoint(struct call *call)
 {
     struct endpoint *endpoint = call->task;
     endpoint->probe = NULL;
@@ -151,7 +151,7 @@ static void take_member(struct strongroom *client, uint64_t id, char *const *url
 
 static void on_member_list(struct call *call)
 {
-    struct endpoint *endpoint = answering(call);
+    struct endpoint *endpoint = responding_endpoint(call);
     const Etcdserverpb__MemberListResponse *list = call_is_ok(call) ? call->response : NULL;
     if (endpoint == NULL || (list != NULL && !take_header(endpoint, list->header))) {
         return;
@@ -184,7 +184,7 @@ static void list_members_if_due(struct call *call, struct endpoint *endpoint)
 
 static void on_status(struct call *call)
 {
-    struct endpoint *endpoint = answering(call);
+    struct endpoint *endpoint = responding_endpoint(call);
     const Etcdserverpb__StatusResponse *status = call_is_ok(call) ? call->response : NULL;
     if (endpoint == NULL || (status != NULL && !take_header(endpoint, status->header))) {
         return;
@@ -222,7 +222,7 @@ static void take_member_status(struct endpoint *endpoint,
 
 static void on_member_status(struct call *call)
 {
-    struct endpoint *endpoint = answering(call);
+    struct endpoint *endpoint = responding_endpoint(call);
     if (endpoint == NULL) {
         return;
     }

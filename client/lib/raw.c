@@ -30,8 +30,8 @@ static void on_packed(struct call *call)
 {
     if (call_is_ok(call)) {
         call->result.packed =
-            (struct strongroom_bytes){(const char *)call->answer.data + GRPC_PREFIX_BYTES,
-                                      call->answer.size - GRPC_PREFIX_BYTES};
+            (struct strongroom_bytes){(const char *)call->response_buf.data + GRPC_PREFIX_BYTES,
+                                      call->response_buf.size - GRPC_PREFIX_BYTES};
     }
     sr_buf_wipe(&call->request); /* it may hold a password */
 }

@@ -17,7 +17,7 @@ static const struct {
 } codes[] = {
     CODE(OK, ""),
     CODE(OUTCOME_UNKNOWN, "read the record to find out whether the write took effect"),
-    CODE(ANSWER_LOST, "do not repeat the write; read what you need of its answer"),
+    CODE(RESPONSE_LOST, "do not repeat the write; read what you need of its answer"),
     CODE(END, "close the stream"),
     CODE(NOT_FOUND, "check the name; it may have been deleted, or have expired"),
     CODE(TIMEOUT, "nothing has changed: try again, or allow more time"),

@@ -123,7 +123,7 @@ static unsigned verdict_of(const struct call *call, enum sr_api_error error)
         return is_etcd ? 0 : NO_EFFECT | (call->tries < 2 ? AGAIN | ELSEWHERE : 0);
     case SR_API_NOT_ENOUGH_STARTED:
         return NO_EFFECT;
-    case SR_API_ANSWER_FORGOTTEN:
+    case SR_API_RESULT_NOT_STORED:
     case SR_API_REQUEST_ID_REUSED:
     case SR_API_KEY_NOT_PROVIDED:
     case SR_API_KEY_TOO_LONG:
@@ -153,7 +153,7 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
     case SR_GRPC_UNAVAILABLE:
         return STRONGROOM_UNAVAILABLE;
     default:
-        return error == SR_API_ANSWER_FORGOTTEN ? STRONGROOM_ANSWER_LOST : STRONGROOM_REFUSED;
+        return error == SR_API_RESULT_NOT_STORED ? STRONGROOM_RESPONSE_LOST : STRONGROOM_REFUSED;
     }
 }
 

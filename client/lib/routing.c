@@ -21,7 +21,7 @@
 
 #define SLOW_MS         100 /* a node that has answered no call for this long is probed */
 #define ALERT_MS        600
-#define LAST_ANSWERS_MS 30000
+#define DRAIN_TIMEOUT_MS 30000
 #define RECONNECT_MS    5000 /* longer than an election */
 #define SHUN_MS         2000
 /* A stream stays through the moment in which its node has not heard of a new leader yet. */
@@ -298,7 +298,7 @@ static void look_after(struct endpoint *endpoint)
     /* After GOAWAY there are no probes, and a stream would keep the connection for ever. */
     if (!connection_takes_calls(endpoint) &&
         (!routing_has_calls_but(endpoint, CALL_STREAM | CALL_PROBE) ||
-         has_lasted(endpoint, node->quiet_since_ms, LAST_ANSWERS_MS))) {
+         has_lasted(endpoint, node->quiet_since_ms, DRAIN_TIMEOUT_MS))) {
         endpoint_fail(endpoint, "the node ended the connection");
     } else if (should_reconnect(endpoint)) {
         endpoint_fail(endpoint, trouble_of(endpoint));

@@ -12,7 +12,7 @@
  * while a stream unpacks many megabytes. Calls that are under way together take effect in any
  * order. Besides the codes that it names, any call may end with TIMEOUT, UNAVAILABLE, INVALID,
  * UNAUTHENTICATED, DENIED, REFUSED, LIMIT, NO_MEMORY, CANCELLED, PROTOCOL or REPLACED, and any
- * write with OUTCOME_UNKNOWN or ANSWER_LOST. A put below a subject that is being erased ends with
+ * write with OUTCOME_UNKNOWN or RESPONSE_LOST. A put below a subject that is being erased ends with
  * REFUSED and has no effect.
  *
  * Threads. Any thread may call any function at any time, also from a completion, unless the

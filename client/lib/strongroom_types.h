@@ -26,7 +26,7 @@ struct strongroom_cache;  /* a copy of some records that a watch keeps fresh */
 enum strongroom_code {
     STRONGROOM_OK = 0,
     STRONGROOM_OUTCOME_UNKNOWN = 1, /* it may have taken effect, or may yet: see "Exactly once" */
-    STRONGROOM_ANSWER_LOST = 2,     /* it was executed, once, but its answer is gone: read */
+    STRONGROOM_RESPONSE_LOST = 2,     /* it was executed, once, but its answer is gone: read */
     STRONGROOM_END = 3,             /* the stream has no more */
     STRONGROOM_NOT_FOUND = 4,       /* no such key, lease or leader */
     STRONGROOM_TIMEOUT = 5,         /* the deadline has passed */

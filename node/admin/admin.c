@@ -145,7 +145,7 @@ static const struct route *find_route(const char *path)
 
 /* ---- Answering ---- */
 
-static enum MHD_Result answer_page(struct MHD_Connection *connection, unsigned status,
+static enum MHD_Result respond_page(struct MHD_Connection *connection, unsigned status,
                                    const char *type, const char *policy, const struct sr_buf *page)
 {
     struct MHD_Response *response = MHD_create_response_from_buffer(
@@ -171,12 +171,12 @@ static enum MHD_Result answer_page(struct MHD_Connection *connection, unsigned s
     return result;
 }
 
-static enum MHD_Result answer_text(struct MHD_Connection *connection, unsigned status,
+static enum MHD_Result respond_text(struct MHD_Connection *connection, unsigned status,
                                    const char *text)
 {
     struct sr_buf page = {0};
     sr_buf_append(&page, text, strlen(text));
-    enum MHD_Result result = answer_page(connection, status, PLAIN, "default-src 'none'", &page);
+    enum MHD_Result result = respond_page(connection, status, PLAIN, "default-src 'none'", &page);
     sr_buf_close(&page);
     return result;
 }
@@ -210,15 +210,15 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     bool is_stranger = !is_let_in(admin, connection);
     bool is_probe = strcmp(path, "/livez") == 0 || strcmp(path, "/readyz") == 0;
     if (is_stranger && !(is_probe && admin->options.open_probes)) {
-        return answer_text(connection, MHD_HTTP_FORBIDDEN,
+        return respond_text(connection, MHD_HTTP_FORBIDDEN,
                            "a client certificate of the CA in admin.tls.ca is required\n");
     }
     const struct route *route = find_route(path);
     if (route == NULL) {
-        return answer_text(connection, MHD_HTTP_NOT_FOUND, "404 page not found\n");
+        return respond_text(connection, MHD_HTTP_NOT_FOUND, "404 page not found\n");
     }
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
-        return answer_text(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
+        return respond_text(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     }
     struct sr_buf page = {0};
     unsigned status = route->make == livez_page ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
@@ -235,7 +235,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     if (is_stranger) {
         sr_buf_clear(&page);
     }
-    enum MHD_Result result = answer_page(connection, status, type, admin->policy, &page);
+    enum MHD_Result result = respond_page(connection, status, type, admin->policy, &page);
     sr_buf_close(&page);
     return result;
 }

@@ -38,18 +38,18 @@ bool service_address_check(struct sr_service *service, struct sr_call *call,
     struct service_pending *pending = service_pending_add(service, call, SERVICE_PROBE);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
-    } else if (!sr_probes_ask(context->probes, service->origin, pending->sequence, member,
+    } else if (!sr_probes_start(context->probes, service->origin, pending->sequence, member,
                               known->name, address)) {
         service_pending_fail(service, pending, SR_API_TOO_MANY_REQUESTS);
     }
     return false;
 }
 
-void service_address_answered(struct sr_service *service, struct service_pending *pending,
-                              const struct sr_answer *answer)
+void api_address_on_result(struct sr_service *service, struct service_pending *pending,
+                              const struct sr_result *result)
 {
-    if (answer->error != SR_API_NONE) {
-        service_pending_fail(service, pending, answer->error);
+    if (result->error != SR_API_NONE) {
+        service_pending_fail(service, pending, result->error);
         return;
     }
     struct sr_call *call = pending->call;

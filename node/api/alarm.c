@@ -68,11 +68,11 @@ static void reply_nothing(struct sr_service *service, struct sr_call *call)
 }
 
 static void reply_change(struct sr_service *service, struct sr_call *call, uint64_t member,
-                         const struct sr_answer *answer)
+                         const struct sr_result *result)
 {
     (void)member;
-    service_reply_body(service, call, answer->revision, answer->term,
-                       (struct sr_bytes){answer->body.data, answer->body.size});
+    service_reply_body(service, call, result->revision, result->term,
+                       (struct sr_bytes){result->body.data, result->body.size});
 }
 
 static void change_alarm(struct sr_service *service, struct sr_call *call,

@@ -238,11 +238,11 @@ static bool observes_audited_keys(struct sr_service *service, const ProtobufCMes
 
 /* This node has applied a command that is younger than the call. So it has caught up, too. */
 static void on_recorded(struct sr_service *service, struct sr_call *call, uint64_t tag,
-                        struct sr_answer *answer)
+                        struct sr_result *result)
 {
     (void)tag;
-    if (answer->error != SR_API_NONE) {
-        sr_call_fail_api(call, answer->error);
+    if (result->error != SR_API_NONE) {
+        sr_call_fail_api(call, result->error);
         return;
     }
     call->is_recorded = true;

@@ -81,7 +81,7 @@ static void propose_hash(struct sr_service *service, struct sr_call *call,
 }
 
 static void use_hash(struct sr_service *service, struct sr_call *call, uint64_t tag,
-                     struct sr_answer *answer)
+                     struct sr_result *result)
 {
     (void)tag;
     ProtobufCMessage *message = service_unpack_again(service, call);
@@ -89,7 +89,7 @@ static void use_hash(struct sr_service *service, struct sr_call *call, uint64_t 
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS); /* memory is short */
     } else {
         struct password_request request = read_request(message);
-        propose_hash(service, call, &request, (char *)answer->body.data);
+        propose_hash(service, call, &request, (char *)result->body.data);
     }
     sr_arena_reset(&service->arena);
 }

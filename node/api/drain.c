@@ -23,9 +23,9 @@ static void begin_drain(struct sr_service *service, struct sr_call *call, bool f
 }
 
 static void on_lock_acquired(struct sr_service *service, struct sr_call *call, uint64_t member,
-                             const struct sr_answer *answer)
+                             const struct sr_result *result)
 {
-    (void)answer;
+    (void)result;
     Strongroom__ClusterRecord *record = service_record(service);
     if (record->restarting == member) {
         begin_drain(service, call, false);

@@ -13,7 +13,7 @@
 
 /* Messages of a stream that wait for a step. A step takes them all, so it is never reached unless
  * the loop has no turn for long. */
-#define ANSWER_BYTES_MAX ((size_t)1024 * 1024)
+#define RESPONSE_BYTES_MAX ((size_t)1024 * 1024)
 
 static void wake(struct service_errand *errand)
 {
@@ -127,14 +127,14 @@ static void end_call(struct sr_call *call, enum sr_grpc_code code, const char *t
 
 static void take_reply(struct sr_call *call, struct sr_buf *message)
 {
-    sr_buf_append(&errand_of(call)->answer, message->data, message->size);
+    sr_buf_append(&errand_of(call)->response, message->data, message->size);
     sr_buf_clear(message);
     end_call(call, SR_GRPC_OK, "");
 }
 
 static bool has_room(struct sr_call *call)
 {
-    return errand_of(call)->answer.size < ANSWER_BYTES_MAX;
+    return errand_of(call)->response.size < RESPONSE_BYTES_MAX;
 }
 
 static bool take_message(struct sr_call *call, struct sr_buf *message)
@@ -143,8 +143,8 @@ static bool take_message(struct sr_call *call, struct sr_buf *message)
     if (!has_room(call)) {
         return false;
     }
-    sr_buf_append_u32(&errand->answer, (uint32_t)message->size);
-    sr_buf_append(&errand->answer, message->data, message->size);
+    sr_buf_append_u32(&errand->response, (uint32_t)message->size);
+    sr_buf_append(&errand->response, message->data, message->size);
     sr_buf_clear(message);
     wake(errand);
     return true;
@@ -165,7 +165,7 @@ static bool take_read(struct sr_call *call)
 static bool take_size(struct sr_call *call, size_t size)
 {
     (void)call;
-    return size < ANSWER_BYTES_MAX;
+    return size < RESPONSE_BYTES_MAX;
 }
 
 static void never_resume(struct sr_call *call)
@@ -187,8 +187,8 @@ void service_errand_ask(struct service_errand *errand, const char *path,
 {
     sr_check(!errand->is_asking);
     sr_buf_clear(&errand->request);
-    sr_buf_clear(&errand->answer);
-    sr_buf_trim(&errand->answer);
+    sr_buf_clear(&errand->response);
+    sr_buf_trim(&errand->response);
     size_t size = protobuf_c_message_get_packed_size(request);
     protobuf_c_message_pack(request, sr_buf_extend(&errand->request, size));
     errand->step = step;
@@ -220,24 +220,24 @@ void *service_errand_answer(struct service_errand *errand,
         service_errand_fail_as_asked(errand);
         return NULL;
     }
-    void *answer =
-        protobuf_c_message_unpack(descriptor, NULL, errand->answer.size, errand->answer.data);
-    sr_check(answer != NULL); /* we have packed it */
-    return answer;
+    void *response =
+        protobuf_c_message_unpack(descriptor, NULL, errand->response.size, errand->response.data);
+    sr_check(response != NULL); /* we have packed it */
+    return response;
 }
 
 void *service_errand_message(struct service_errand *errand,
                              const ProtobufCMessageDescriptor *descriptor)
 {
-    if (errand->answer.size == 0) {
+    if (errand->response.size == 0) {
         return NULL;
     }
-    size_t size = sr_get_u32(errand->answer.data);
+    size_t size = sr_get_u32(errand->response.data);
     void *message =
-        protobuf_c_message_unpack(descriptor, NULL, size, errand->answer.data + sizeof(uint32_t));
+        protobuf_c_message_unpack(descriptor, NULL, size, errand->response.data + sizeof(uint32_t));
     sr_check(message != NULL);
-    sr_buf_consume(&errand->answer, sizeof(uint32_t) + size);
-    sr_buf_trim(&errand->answer);
+    sr_buf_consume(&errand->response, sizeof(uint32_t) + size);
+    sr_buf_trim(&errand->response);
     return message;
 }
 
@@ -252,7 +252,7 @@ static void free_errand(struct service_errand *errand)
     sr_list_remove(&errand->ready);
     sr_list_remove(&errand->all);
     sr_buf_close(&errand->request);
-    sr_buf_close(&errand->answer);
+    sr_buf_close(&errand->response);
     sr_secret_wipe(errand->token, strlen(errand->token));
     sr_free(errand->token);
     sr_free(errand->actor);

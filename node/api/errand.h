@@ -40,7 +40,7 @@ struct service_errand {
     struct sr_call call;
     bool is_asking;         /* it has not ended */
     struct sr_buf request;  /* packed */
-    struct sr_buf answer;   /* of a stream: each message with its size, u32, before it */
+    struct sr_buf response;   /* of a stream: each message with its size, u32, before it */
     enum sr_grpc_code code; /* once it has ended */
     char text[512];
 };

@@ -64,7 +64,7 @@ void service_pending_fail(struct sr_service *service, struct service_pending *pe
                           enum sr_api_error error);
 /* Free the slot and call its @then. */
 void service_pending_go_on(struct sr_service *service, struct service_pending *pending,
-                           struct sr_answer *answer);
+                           struct sr_result *result);
 /* Fail all calls whose time is up at @now_ns. */
 void service_pending_expire(struct sr_service *service, uint64_t now_ns);
 /* Fail all calls with @error. Those that were proposed get SR_API_OUTCOME_UNKNOWN, since this node
@@ -118,8 +118,8 @@ void service_propose_delete(struct sr_service *service, struct sr_call *call,
 /* Propose a transaction that is valid, and was weighed if it looks at ranges. */
 void service_propose_txn(struct sr_service *service, struct sr_call *call,
                          const Etcdserverpb__TxnRequest *request);
-void service_write_answered(struct sr_service *service, struct service_pending *pending,
-                            struct sr_answer *answer);
+void api_write_on_result(struct sr_service *service, struct service_pending *pending,
+                            struct sr_result *result);
 
 /* read.c */
 void service_range(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
@@ -128,8 +128,8 @@ void service_delete_range(struct sr_service *service, struct sr_call *call,
 void service_txn(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
 /* Ask for a read index for @pending, or fail it. */
 void service_read_ask(struct sr_service *service, struct service_pending *pending);
-void service_read_answered(struct sr_service *service, struct service_pending *pending,
-                           const struct sr_answer *answer);
+void api_read_on_result(struct sr_service *service, struct service_pending *pending,
+                           const struct sr_result *result);
 /* Read for one turn, and ask for another one if there is more. */
 void service_read_turn(struct sr_service *service);
 /* Ask for another turn. */
@@ -185,8 +185,8 @@ bool service_change_judge(struct sr_service *service, struct sr_call *call,
 void service_change(struct sr_service *service, struct sr_call *call,
                     const Strongroom__ClusterRecord *record, Strongroom__ClusterChange *change,
                     const struct service_change *how);
-void service_change_answered(struct sr_service *service, struct service_pending *pending,
-                             struct sr_answer *answer);
+void api_change_on_result(struct sr_service *service, struct service_pending *pending,
+                             struct sr_result *result);
 /* Answer the changes that have settled, or have waited long enough. */
 void service_changes_check(struct sr_service *service, uint64_t now_ns);
 /* Free what a change keeps in its slot. */
@@ -204,8 +204,8 @@ void service_propose_weighed(struct sr_service *service, struct service_pending 
 bool service_address_check(struct sr_service *service, struct sr_call *call,
                            const Strongroom__ClusterRecord *record, uint64_t member,
                            const char *address, bool forced);
-void service_address_answered(struct sr_service *service, struct service_pending *pending,
-                              const struct sr_answer *answer);
+void api_address_on_result(struct sr_service *service, struct service_pending *pending,
+                              const struct sr_result *result);
 
 /* members.c: etcd's */
 /* A random id for a new member, never 0. */
@@ -225,7 +225,7 @@ void service_member_promote(struct sr_service *service, struct sr_call *call,
 /* member_list.c */
 void service_member_list(struct sr_service *service, struct sr_call *call,
                          ProtobufCMessage *message);
-void service_members_answered(struct sr_service *service, struct service_pending *pending);
+void api_members_on_result(struct sr_service *service, struct service_pending *pending);
 
 /* status.c */
 void service_status(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
@@ -280,8 +280,8 @@ bool service_leases_ask(struct sr_service *service, struct service_pending *pend
 /* lease_renewals.c */
 void service_lease_keep_alive(struct sr_service *service, struct sr_call *call,
                               ProtobufCMessage *message);
-void service_renewals_answered(struct sr_service *service, struct service_pending *pending,
-                               const struct sr_answer *answer);
+void api_keepalive_on_result(struct sr_service *service, struct service_pending *pending,
+                               const struct sr_result *result);
 
 /* streams.c: calls that go on */
 /* @call becomes a stream of @kind. From now on sr_call_send sends its messages. */

@@ -57,7 +57,7 @@ static bool take_renewal(struct sr_service *service, struct service_stream *stre
 }
 
 /* Answer the renewal of lease @id, of which the leader said @left_ms. False: not now. */
-static bool answer_one(struct sr_service *service, struct renewals *renewals, int64_t id,
+static bool send_response(struct sr_service *service, struct renewals *renewals, int64_t id,
                        uint64_t left_ms, uint64_t term)
 {
     struct sr_store *store = service->context->store;
@@ -90,14 +90,14 @@ static void go_on(struct sr_service *service, struct renewals *renewals)
     }
 }
 
-void service_renewals_answered(struct sr_service *service, struct service_pending *pending,
-                               const struct sr_answer *answer)
+void api_keepalive_on_result(struct sr_service *service, struct service_pending *pending,
+                               const struct sr_result *result)
 {
     struct sr_call *call = pending->call;
     struct renewals *renewals =
         sr_container((struct service_stream *)call->stream, struct renewals, stream);
-    if (answer->error != SR_API_NONE) {
-        service_pending_fail(service, pending, answer->error);
+    if (result->error != SR_API_NONE) {
+        service_pending_fail(service, pending, result->error);
         return;
     }
     service_pending_drop(service, pending);
@@ -107,8 +107,8 @@ void service_renewals_answered(struct sr_service *service, struct service_pendin
     size_t done = 0;
     for (; done < renewals->asked; done++) {
         uint64_t left_ms =
-            done < answer->lease_count ? answer->leases[done].left_ms : SR_LEASE_UNKNOWN;
-        if (!answer_one(service, renewals, ids[done], left_ms, info.term)) {
+            done < result->lease_count ? result->leases[done].left_ms : SR_LEASE_UNKNOWN;
+        if (!send_response(service, renewals, ids[done], left_ms, info.term)) {
             break;
         }
     }

@@ -187,12 +187,12 @@ static bool is_young(const struct sr_service *service, uint64_t number)
 }
 
 static void on_session(struct sr_service *service, struct sr_call *call, uint64_t number,
-                       struct sr_answer *answer)
+                       struct sr_result *result)
 {
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)service_unpack_again(service, call);
-    if (answer->error != SR_API_NONE || request == NULL) {
-        sr_call_fail_api(call, request == NULL ? SR_API_TOO_MANY_REQUESTS : answer->error);
+    if (result->error != SR_API_NONE || request == NULL) {
+        sr_call_fail_api(call, request == NULL ? SR_API_TOO_MANY_REQUESTS : result->error);
     } else {
         struct remembered *known = find_remembered(service->logins, request->name);
         if (known != NULL) {
@@ -284,7 +284,7 @@ static void refuse(struct sr_service *service, struct sr_call *call, const char 
 
 /* @since: of the user whose hash was checked, as another password may count by now. */
 static void on_checked(struct sr_service *service, struct sr_call *call, uint64_t since,
-                       struct sr_answer *answer)
+                       struct sr_result *result)
 {
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)service_unpack_again(service, call);
@@ -293,7 +293,7 @@ static void on_checked(struct sr_service *service, struct sr_call *call, uint64_
         sr_call_fail_api(call, SR_API_LOGINS_BUSY);
     } else if (since == NO_USER || unlocked_user(service, request->name) == NULL) {
         refuse(service, call, request->name);
-    } else if (answer->error != SR_API_NONE) {
+    } else if (result->error != SR_API_NONE) {
         (void)count_failure(service, request, since);
         refuse(service, call, request->name);
     } else {

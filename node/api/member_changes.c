@@ -147,7 +147,7 @@ void service_change(struct sr_service *service, struct sr_call *call,
                     const Strongroom__ClusterRecord *record, Strongroom__ClusterChange *change,
                     const struct service_change *how)
 {
-    sr_check(how->finish != NULL && how->kept == NULL);
+    sr_check(how->finish != NULL && how->saved_result == NULL);
     change->expected_epoch = record->epoch;
     change->keep_leaving = change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE &&
                            service_acts_at(service, SR_FEATURE_LEVEL_TRUST);
@@ -168,24 +168,24 @@ void service_change(struct sr_service *service, struct sr_call *call,
 /* ---- Answers ---- */
 
 static void finish_change(struct sr_service *service, struct service_pending *pending,
-                          const struct sr_answer *answer)
+                          const struct sr_result *result)
 {
     struct service_change change = pending->change;
     struct sr_call *call = pending->call;
-    pending->change.kept = NULL;
+    pending->change.saved_result = NULL;
     service_pending_drop(service, pending);
-    change.finish(service, call, change.member, answer);
-    sr_answer_free(change.kept);
+    change.finish(service, call, change.member, result);
+    sr_result_free(change.saved_result);
 }
 
-/* A copy of @answer, which the caller frees. The body moves to the copy. */
-static struct sr_answer *keep_answer(struct sr_answer *answer)
+/* A copy of @result, which the caller frees. The body moves to the copy. */
+static struct sr_result *copy_result(struct sr_result *result)
 {
-    struct sr_answer *kept = sr_zalloc(sizeof(*kept));
-    *kept = *answer;
-    kept->mail.next = NULL;
-    answer->body = (struct sr_buf){0};
-    return kept;
+    struct sr_result *copy = sr_zalloc(sizeof(*copy));
+    *copy = *result;
+    copy->mail.next = NULL;
+    result->body = (struct sr_buf){0};
+    return copy;
 }
 
 static bool is_settled(const struct sr_service *service, const struct service_change *change)
@@ -199,25 +199,25 @@ static bool is_settled(const struct sr_service *service, const struct service_ch
     return (one == NULL ? SR_ROLE_NONE : one->role) == change->role;
 }
 
-void service_change_answered(struct sr_service *service, struct service_pending *pending,
-                             struct sr_answer *answer)
+void api_change_on_result(struct sr_service *service, struct service_pending *pending,
+                             struct sr_result *result)
 {
     sr_check(pending->kind == SERVICE_CHANGE);
     struct service_change *change = &pending->change;
-    if (answer->error == SR_API_CLUSTER_CHANGED && change->tries < TRIES_MAX) {
+    if (result->error == SR_API_CLUSTER_CHANGED && change->tries < TRIES_MAX) {
         struct sr_call *call = pending->call;
         unsigned tries = change->tries + 1;
         service_pending_drop(service, pending);
         service_call_again(service, call, tries);
-    } else if (answer->error != SR_API_NONE) {
-        service_pending_fail(service, pending, answer->error);
+    } else if (result->error != SR_API_NONE) {
+        service_pending_fail(service, pending, result->error);
     } else if (!change->settles || is_settled(service, change)) {
-        finish_change(service, pending, answer);
+        finish_change(service, pending, result);
     } else {
-        change->kept = keep_answer(answer);
-        change->answer_by_ns = sr_clock_monotonic_ns() + SETTLE_NS;
-        if (change->answer_by_ns > pending->expires_ns) {
-            change->answer_by_ns = pending->expires_ns;
+        change->saved_result = copy_result(result);
+        change->reply_by_ns = sr_clock_monotonic_ns() + SETTLE_NS;
+        if (change->reply_by_ns > pending->expires_ns) {
+            change->reply_by_ns = pending->expires_ns;
         }
         sr_list_append(&service->settling, &pending->turn);
     }
@@ -229,14 +229,14 @@ void service_changes_check(struct sr_service *service, uint64_t now_ns)
     while (at != &service->settling) {
         struct service_pending *pending = sr_container(at, struct service_pending, turn);
         at = at->next;
-        if (now_ns >= pending->change.answer_by_ns || is_settled(service, &pending->change)) {
-            finish_change(service, pending, pending->change.kept);
+        if (now_ns >= pending->change.reply_by_ns || is_settled(service, &pending->change)) {
+            finish_change(service, pending, pending->change.saved_result);
         }
     }
 }
 
 void service_change_forget(struct service_pending *pending)
 {
-    sr_answer_free(pending->change.kept);
+    sr_result_free(pending->change.saved_result);
     pending->change = (struct service_change){0};
 }

@@ -75,7 +75,7 @@ void service_member_list(struct sr_service *service, struct sr_call *call,
     service_read_ask(service, pending);
 }
 
-void service_members_answered(struct sr_service *service, struct service_pending *pending)
+void api_members_on_result(struct sr_service *service, struct service_pending *pending)
 {
     struct sr_call *call = pending->call;
     service_pending_drop(service, pending);

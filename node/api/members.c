@@ -10,11 +10,11 @@
 
 /* As in etcd, these answers have revision 0 in their header. */
 static void reply_change(struct sr_service *service, struct sr_call *call, uint64_t member,
-                         const struct sr_answer *answer)
+                         const struct sr_result *result)
 {
     (void)member;
-    service_reply_body(service, call, 0, answer->term,
-                       (struct sr_bytes){answer->body.data, answer->body.size});
+    service_reply_body(service, call, 0, result->term,
+                       (struct sr_bytes){result->body.data, result->body.size});
 }
 
 /* The address in the only one of @urls. NULL: it is not valid, or there are more: our members have

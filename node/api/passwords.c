@@ -124,18 +124,18 @@ static void job_free(struct job *job)
 static void run_job(const struct sr_passwords *passwords, const struct job *job)
 {
     struct sr_mailbox *mailbox = sr_origins_find(passwords->origins, job->call.origin);
-    struct sr_answer *answer = sr_zalloc(sizeof(*answer));
+    struct sr_result *result = sr_zalloc(sizeof(*result));
     sr_check(mailbox != NULL);
-    answer->sequence = job->call.sequence;
-    answer->is_local = true;
+    result->sequence = job->call.sequence;
+    result->is_local = true;
     if (job->checks) {
-        answer->error = check_password(passwords, job) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
+        result->error = check_password(passwords, job) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
     } else {
         char hash[ENCODED_MAX];
         hash_password(job->password, job->password_size, job->call.salt, hash);
-        sr_buf_append(&answer->body, hash, strlen(hash) + 1);
+        sr_buf_append(&result->body, hash, strlen(hash) + 1);
     }
-    sr_mailbox_post_always(mailbox, &answer->mail);
+    sr_mailbox_post_always(mailbox, &result->mail);
 }
 
 static struct job *next_job(struct sr_passwords *passwords)

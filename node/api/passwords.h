@@ -28,7 +28,7 @@ struct sr_passwords *sr_passwords_new(const struct sr_origins *origins);
 /* Drops what waits, and blocks until what runs is done. NULL is fine. */
 void sr_passwords_free(struct sr_passwords *passwords);
 
-/* Any thread. Both answer with a struct sr_answer that is_local. False: too much waits already, in
+/* Any thread. Both answer with a struct sr_result that is_local. False: too much waits already, in
  * all or from this client, and there will be no answer. The arguments are copied. */
 
 /* The body of the answer is the hash of @password. */

@@ -104,7 +104,7 @@ struct service_pending *service_pending_add(struct sr_service *service, struct s
     pending->call = call;
     pending->kind = kind;
     pending->then = NULL;
-    pending->is_answered = kind == SERVICE_MOVE; /* a tick ends it */
+    pending->has_result = kind == SERVICE_MOVE; /* a tick ends it */
     pending->expires_ns = sr_clock_monotonic_ns() +
                           (uint64_t)service->context->request_timeout_ms * UINT64_C(1000000);
     call->state = pending;
@@ -163,7 +163,7 @@ void service_pending_keep_range(struct service_pending *pending,
 
 void service_pending_read(struct sr_service *service, struct service_pending *pending)
 {
-    pending->is_answered = true;
+    pending->has_result = true;
     sr_list_remove(&pending->age);
     sr_list_append(&service->reading, &pending->age);
     if (sr_call_read(pending->call)) {
@@ -201,13 +201,13 @@ void service_pending_expire(struct sr_service *service, uint64_t now_ns)
 }
 
 void service_pending_go_on(struct sr_service *service, struct service_pending *pending,
-                           struct sr_answer *answer)
+                           struct sr_result *result)
 {
     struct sr_call *call = pending->call;
     service_then then = pending->then;
     uint64_t tag = pending->tag;
     service_pending_drop(service, pending);
-    then(service, call, tag, answer);
+    then(service, call, tag, result);
 }
 
 /* A call that was proposed may be in the log, and take effect whatever happens to this node. */

@@ -128,21 +128,21 @@ void service_delete_range(struct sr_service *service, struct sr_call *call,
     make_ready(service, pending);
 }
 
-void service_read_answered(struct sr_service *service, struct service_pending *pending,
-                           const struct sr_answer *answer)
+void api_read_on_result(struct sr_service *service, struct service_pending *pending,
+                           const struct sr_result *result)
 {
     if (pending->kind == SERVICE_RENEWALS) {
-        service_renewals_answered(service, pending, answer);
-    } else if (answer->error != SR_API_NONE) {
-        service_pending_fail(service, pending, answer->error);
+        api_keepalive_on_result(service, pending, result);
+    } else if (result->error != SR_API_NONE) {
+        service_pending_fail(service, pending, result->error);
     } else if (pending->kind == SERVICE_MEMBERS) {
-        service_members_answered(service, pending);
+        api_members_on_result(service, pending);
     } else if (pending->kind == SERVICE_REFUSAL) {
         service_call_refused(service, pending);
     } else if (pending->kind == SERVICE_STREAM) {
         service_range_stream_begin(service, pending);
     } else {
-        pending->left_ms = answer->lease_count > 0 ? answer->leases[0].left_ms : SR_LEASE_UNKNOWN;
+        pending->left_ms = result->lease_count > 0 ? result->leases[0].left_ms : SR_LEASE_UNKNOWN;
         service_pending_read(service, pending);
     }
 }

@@ -36,22 +36,22 @@ enum service_kind {
 
 /* Goes on with a call when an answer has come. @tag is what was kept with it. */
 typedef void (*service_then)(struct sr_service *service, struct sr_call *call, uint64_t tag,
-                             struct sr_answer *answer);
+                             struct sr_result *result);
 
 /* Bytes of key and range end that a waiting Range holds without another allocation. */
 #define SERVICE_KEYS_INLINE 96
 
 /* How a change of the members is answered, and what it waits for before. */
 struct service_change {
-    /* Answer @call, whose slot is free again. @answer is what apply said of the change. */
+    /* Answer @call, whose slot is free again. @result is what apply said of the change. */
     void (*finish)(struct sr_service *service, struct sr_call *call, uint64_t member,
-                   const struct sr_answer *answer);
+                   const struct sr_result *result);
     uint64_t member;        /* the member that changes */
-    bool settles;           /* answer once the member has @role, or at @answer_by_ns */
+    bool settles;           /* answer once the member has @role, or at @reply_by_ns */
     enum sr_role role;      /* in libraft's configuration */
     unsigned tries;         /* how often it met another epoch */
-    uint64_t answer_by_ns;  /* 0: not applied yet */
-    struct sr_answer *kept; /* the answer, until it is sent */
+    uint64_t reply_by_ns;  /* 0: not applied yet */
+    struct sr_result *saved_result; /* the answer, until it is sent */
 };
 
 /* A call that waits, in a slot of the table. It is found by its sequence: the low bits are the
@@ -62,7 +62,7 @@ struct service_pending {
     struct sr_list turn; /* in service.ready, going, stalled, moves or settling, or in none */
     uint64_t sequence;
     struct sr_call *call; /* NULL: unused */
-    bool is_answered;     /* it waits for no answer: only a faulty member sends one now */
+    bool has_result;     /* it waits for no answer: only a faulty member sends one now */
     bool is_anonymous;    /* proposed while authentication was off on this node */
     uint64_t expires_ns;
     uint64_t move_to;             /* SERVICE_MOVE: the member that is to lead */

@@ -8,29 +8,29 @@
 #include "node/api/internal.h"
 #include "node/api/v1_node.h"
 
-static void take_answer(struct sr_service *service, struct sr_answer *answer)
+static void handle_result(struct sr_service *service, struct sr_result *result)
 {
-    struct service_pending *pending = service_pending_find(service, answer->sequence);
+    struct service_pending *pending = service_pending_find(service, result->sequence);
     if (pending == NULL) {
         return; /* the call has ended: its client is gone, or its time was up */
     }
-    if (pending->is_answered) {
+    if (pending->has_result) {
         return; /* a member that leads and lies can commit a command with any sequence */
     }
-    if (answer->is_local != (pending->kind == SERVICE_HASH)) {
+    if (result->is_local != (pending->kind == SERVICE_HASH)) {
         return; /* likewise: it must not say that a password is right */
     }
-    pending->is_answered = true;
+    pending->has_result = true;
     if (pending->then != NULL) {
-        service_pending_go_on(service, pending, answer);
+        service_pending_go_on(service, pending, result);
     } else if (pending->kind == SERVICE_WRITE) {
-        service_write_answered(service, pending, answer);
+        api_write_on_result(service, pending, result);
     } else if (pending->kind == SERVICE_CHANGE) {
-        service_change_answered(service, pending, answer);
+        api_change_on_result(service, pending, result);
     } else if (pending->kind == SERVICE_PROBE) {
-        service_address_answered(service, pending, answer);
+        api_address_on_result(service, pending, result);
     } else {
-        service_read_answered(service, pending, answer);
+        api_read_on_result(service, pending, result);
     }
 }
 
@@ -47,9 +47,9 @@ void service_on_mail(void *arg, struct sr_mail *list)
         if (service_watches_mail(service, mail)) {
             continue;
         }
-        struct sr_answer *answer = sr_container(mail, struct sr_answer, mail);
-        take_answer(service, answer);
-        sr_answer_free(answer);
+        struct sr_result *result = sr_container(mail, struct sr_result, mail);
+        handle_result(service, result);
+        sr_result_free(result);
     }
     service_errands_turn(service);
     service_read_turn(service);

@@ -10,7 +10,7 @@
 #include "storage/keys/seal.h"
 #include "storage/mvcc/audit_table.h"
 
-static void answer(struct sr_service *service, struct sr_call *call, int status,
+static void reply_or_fail(struct sr_service *service, struct sr_call *call, int status,
                    const struct sr_err *err, const ProtobufCMessage *response)
 {
     if (status == SR_OK) {
@@ -38,7 +38,7 @@ void service_audit_status(struct sr_service *service, struct sr_call *call,
     response.configured = service_unconst(&service->context->audit);
     int status = sr_audit_prove(service->context->store, sr_clock_wall_ms(), &proof, &err);
     response.proof = (ProtobufCBinaryData){proof.size, proof.data};
-    answer(service, call, status, &err, &response.base);
+    reply_or_fail(service, call, status, &err, &response.base);
     sr_buf_close(&proof);
 }
 
@@ -59,7 +59,7 @@ void service_audit_read(struct sr_service *service, struct sr_call *call, Protob
         status = sr_err_set(&err, SR_LIMIT, "too many answers wait for their clients");
     }
     response.blocks = (ProtobufCBinaryData){blocks.size, blocks.data};
-    answer(service, call, status, &err, &response.base);
+    reply_or_fail(service, call, status, &err, &response.base);
     sr_buf_wipe(&blocks);
 }
 

@@ -63,9 +63,9 @@ static const Strongroom__MemberRecord *find_member(struct sr_service *service, s
 /* ---- Add ---- */
 
 static void reply_added(struct sr_service *service, struct sr_call *call, uint64_t member,
-                        const struct sr_answer *answer)
+                        const struct sr_result *result)
 {
-    (void)answer;
+    (void)result;
     char token[SR_TOKEN_TEXT_BYTES + 1];
     sr_token_make(service->token_secret, member, token);
     Strongroom__V1__MemberAddResponse response = STRONGROOM__V1__MEMBER_ADD_RESPONSE__INIT;
@@ -124,9 +124,9 @@ void service_v1_member_add(struct sr_service *service, struct sr_call *call,
 /* ---- Remove ---- */
 
 static void reply_removed(struct sr_service *service, struct sr_call *call, uint64_t member,
-                          const struct sr_answer *answer)
+                          const struct sr_result *result)
 {
-    (void)answer;
+    (void)result;
     Strongroom__V1__MemberRemoveResponse response = STRONGROOM__V1__MEMBER_REMOVE_RESPONSE__INIT;
     reply_member(service, call, member, &response.base, &response.member);
 }
@@ -157,9 +157,9 @@ void service_v1_member_remove(struct sr_service *service, struct sr_call *call,
 /* ---- Update ---- */
 
 static void reply_updated(struct sr_service *service, struct sr_call *call, uint64_t member,
-                          const struct sr_answer *answer)
+                          const struct sr_result *result)
 {
-    (void)answer;
+    (void)result;
     Strongroom__V1__MemberUpdateResponse response = STRONGROOM__V1__MEMBER_UPDATE_RESPONSE__INIT;
     reply_member(service, call, member, &response.base, &response.member);
 }
@@ -190,9 +190,9 @@ void service_v1_member_update(struct sr_service *service, struct sr_call *call,
 /* ---- Promote ---- */
 
 static void reply_promoted(struct sr_service *service, struct sr_call *call, uint64_t member,
-                           const struct sr_answer *answer)
+                           const struct sr_result *result)
 {
-    (void)answer;
+    (void)result;
     Strongroom__V1__MemberPromoteResponse response = STRONGROOM__V1__MEMBER_PROMOTE_RESPONSE__INIT;
     reply_member(service, call, member, &response.base, &response.member);
 }

@@ -31,12 +31,12 @@ static void describe_refusal(enum sr_api_error error, char out[WATCH_REFUSAL_MAX
 
 /* The node has caught up: the client's request comes again, and now a refusal counts. */
 static void ask_again(struct sr_service *service, struct sr_call *call, uint64_t tag,
-                      struct sr_answer *answer)
+                      struct sr_result *result)
 {
 
     struct service_stream *stream = call->stream;
-    if (answer->error != SR_API_NONE) {
-        service_stream_fail(service, stream, answer->error);
+    if (result->error != SR_API_NONE) {
+        service_stream_fail(service, stream, result->error);
         return;
     }
     struct watch_stream *watch = sr_container(stream, struct watch_stream, stream);

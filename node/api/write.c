@@ -152,29 +152,29 @@ void service_propose_txn(struct sr_service *service, struct sr_call *call,
     (void)service_propose(service, call, &command, SERVICE_WRITE);
 }
 
-void service_write_answered(struct sr_service *service, struct service_pending *pending,
-                            struct sr_answer *answer)
+void api_write_on_result(struct sr_service *service, struct service_pending *pending,
+                            struct sr_result *result)
 {
-    if (answer->error == SR_API_SUBJECT_KEY_CHANGED) {
+    if (result->error == SR_API_SUBJECT_KEY_CHANGED) {
         api_retry_encryption(service, pending);
         return;
     }
-    if (answer->error == SR_API_USER_EMPTY && pending->is_anonymous) {
+    if (result->error == SR_API_USER_EMPTY && pending->is_anonymous) {
         /* Authentication was enabled ahead of it in the log. Now the caller can be identified. */
         struct sr_call *call = pending->call;
         service_pending_drop(service, pending);
         service_call_again(service, call, 1);
         return;
     }
-    if (answer->error != SR_API_NONE) {
-        service_pending_fail(service, pending, answer->error);
+    if (result->error != SR_API_NONE) {
+        service_pending_fail(service, pending, result->error);
         return;
     }
     struct sr_call *call = pending->call;
     service_pending_drop(service, pending);
-    if (answer->body.size > SERVICE_COPIED_BYTES_MAX && !sr_call_gather(call, answer->body.size)) {
-        sr_call_fail_api(call, SR_API_ANSWER_FORGOTTEN); /* no memory, but it took effect */
+    if (result->body.size > SERVICE_COPIED_BYTES_MAX && !sr_call_gather(call, result->body.size)) {
+        sr_call_fail_api(call, SR_API_RESULT_NOT_STORED); /* no memory, but it took effect */
         return;
     }
-    service_reply_with(service, call, answer->revision, answer->term, &answer->body);
+    service_reply_with(service, call, result->revision, result->term, &result->body);
 }

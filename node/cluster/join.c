@@ -123,7 +123,7 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     return SR_OK;
 }
 
-static int ask_member(const struct sr_config *config, const char *address,
+static int join_via_member(const struct sr_config *config, const char *address,
                       const struct sr_buf *token, Strongroom__JoinReply **ret, struct sr_err *err)
 {
     const struct sr_tls_files tls = {.certificate = config->peer.tls.certificate,
@@ -147,7 +147,7 @@ static int ask_member(const struct sr_config *config, const char *address,
 
 /* Ask all members until one lets us in. One refusal does not count: a member that is behind may not
  * know a new place yet. Give up when all that can be reached have refused REFUSALS_MAX times. */
-static int ask_all(const struct sr_config *config, const struct sr_buf *token,
+static int join_with_retries(const struct sr_config *config, const struct sr_buf *token,
                    Strongroom__JoinReply **ret, struct sr_err *err)
 {
     const struct sr_config_join *join = config->cluster.join;
@@ -157,7 +157,7 @@ static int ask_all(const struct sr_config *config, const struct sr_buf *token,
         bool is_refused = false;
         struct sr_err refused = {0};
         for (unsigned i = 0; i < join->peers_count; i++) {
-            int status = ask_member(config, join->peers[i], token, ret, err);
+            int status = join_via_member(config, join->peers[i], token, ret, err);
             if (status == SR_OK) {
                 return SR_OK;
             }
@@ -197,7 +197,7 @@ static int join_now(struct sr_config *config, Strongroom__JoinReply **ret, struc
         status = read_token(config->cluster.join->token_file, &token, err);
     }
     if (status == SR_OK) {
-        status = ask_all(config, &token, ret, err);
+        status = join_with_retries(config, &token, ret, err);
     }
     if (status == SR_OK) {
         status = sr_joined_write(config->data_dir, *ret, err);

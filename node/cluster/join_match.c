@@ -18,9 +18,9 @@ static bool has_hash(const Strongroom__MemberRecord *place, const uint8_t hash[S
 }
 
 /* Whether the asker has taken this place before. The answer to that was lost. */
-static bool is_own(const Strongroom__MemberRecord *place, const struct sr_join_asker *asker)
+static bool is_own(const Strongroom__MemberRecord *place, const struct sr_join_client *client)
 {
-    return place->feature_level > 0 && has_hash(place, asker->claim);
+    return place->feature_level > 0 && has_hash(place, client->claim);
 }
 
 static bool fits_token(const Strongroom__MemberRecord *place,
@@ -34,12 +34,12 @@ static bool fits_token(const Strongroom__MemberRecord *place,
 /* With a token: the place that it opens, or has opened before. Without: the place with that
  * address. */
 static size_t find_place(const Strongroom__ClusterRecord *record,
-                         const Strongroom__JoinRequest *request, const struct sr_join_asker *asker)
+                         const Strongroom__JoinRequest *request, const struct sr_join_client *client)
 {
     for (size_t i = 0; i < record->n_members; i++) {
         const Strongroom__MemberRecord *place = record->members[i];
         bool fits = request->token.len > 0
-                        ? fits_token(place, request) || is_own(place, asker)
+                        ? fits_token(place, request) || is_own(place, client)
                         : strcmp(place->peer_address, request->peer_address) == 0;
         if (fits) {
             return i;
@@ -49,10 +49,10 @@ static size_t find_place(const Strongroom__ClusterRecord *record,
 }
 
 static int check_place(const Strongroom__MemberRecord *place,
-                       const Strongroom__JoinRequest *request, const struct sr_join_asker *asker,
+                       const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                        struct sr_err *err)
 {
-    if (place->feature_level > 0 && !is_own(place, asker)) {
+    if (place->feature_level > 0 && !is_own(place, client)) {
         return sr_err_set(err, SR_REFUSED,
                           "the place is taken already: if its node has lost its data, remove the "
                           "member and add it anew");
@@ -75,7 +75,7 @@ static int check_place(const Strongroom__MemberRecord *place,
 }
 
 size_t sr_join_match(const Strongroom__ClusterRecord *record,
-                     const Strongroom__JoinRequest *request, const struct sr_join_asker *asker,
+                     const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                      struct sr_err *err)
 {
     uint32_t level = sr_cluster_level(record); /* a node with a lower level may not join */
@@ -84,7 +84,7 @@ size_t sr_join_match(const Strongroom__ClusterRecord *record,
         sr_err_set(err, SR_REFUSED, "name, zone or address is malformed");
         return record->n_members;
     }
-    if (!asker->has_name) {
+    if (!client->has_name) {
         sr_err_set(err, SR_REFUSED, "the certificate does not carry the name %.63s", request->name);
         return record->n_members;
     }
@@ -94,7 +94,7 @@ size_t sr_join_match(const Strongroom__ClusterRecord *record,
                    request->feature_level, level);
         return record->n_members;
     }
-    size_t at = find_place(record, request, asker);
+    size_t at = find_place(record, request, client);
     if (at == record->n_members) {
         sr_err_set(err, SR_REFUSED,
                    request->token.len > 0 ? "no place waits for this token"
@@ -102,5 +102,5 @@ size_t sr_join_match(const Strongroom__ClusterRecord *record,
                    request->peer_address);
         return record->n_members;
     }
-    return check_place(record->members[at], request, asker, err) == SR_OK ? at : record->n_members;
+    return check_place(record->members[at], request, client, err) == SR_OK ? at : record->n_members;
 }

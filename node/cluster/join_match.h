@@ -12,16 +12,16 @@
 #include "proto/peer.pb-c.h"
 
 /* Who asks, as far as TLS has proved it. */
-struct sr_join_asker {
+struct sr_join_client {
     bool has_name;                      /* its certificate carries the name that it gives */
     uint8_t claim[SR_TOKEN_HASH_BYTES]; /* sr_token_claim of its key and the token */
 };
 
 /* The index in @record of the place for @request. If there is none, it returns n_members, and @err
- * says why. A place that @asker has taken before still counts as its own, until its node has
+ * says why. A place that @client has taken before still counts as its own, until its node has
  * published. */
 size_t sr_join_match(const Strongroom__ClusterRecord *record,
-                     const Strongroom__JoinRequest *request, const struct sr_join_asker *asker,
+                     const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                      struct sr_err *err);
 
 #endif

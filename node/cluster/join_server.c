@@ -47,7 +47,7 @@ struct request {
     struct claimer *claimer;
     struct sr_bulk *bulk;
     const Strongroom__JoinRequest *message;
-    struct sr_join_asker asker;
+    struct sr_join_client client;
     uint64_t deadline_ms;
 };
 
@@ -107,18 +107,18 @@ static struct sr_proposal *make_claim(struct claimer *claimer, uint64_t epoch,
 }
 
 /* The outcome of the newest claim. Answers to earlier ones are dropped. */
-static bool take_answer(struct claimer *claimer, enum sr_api_error *ret)
+static bool take_result(struct claimer *claimer, enum sr_api_error *ret)
 {
     bool found = false;
     struct sr_mail *list = sr_mailbox_take(&claimer->mailbox);
     while (list != NULL) {
-        struct sr_answer *answer = sr_container(list, struct sr_answer, mail);
+        struct sr_result *result = sr_container(list, struct sr_result, mail);
         list = list->next;
-        if (answer->sequence == claimer->sequence) {
-            *ret = answer->error;
+        if (result->sequence == claimer->sequence) {
+            *ret = result->error;
             found = true;
         }
-        sr_answer_free(answer);
+        sr_result_free(result);
     }
     return found;
 }
@@ -138,7 +138,7 @@ static enum sr_api_error claim(const struct request *request, uint64_t epoch,
     }
     while (now_ms() < request->deadline_ms && !sr_bulk_is_stopped(request->bulk)) {
         sr_mailbox_wait(&claimer->mailbox, SLICE_MS);
-        if (take_answer(claimer, &error)) {
+        if (take_result(claimer, &error)) {
             return error;
         }
     }
@@ -147,7 +147,7 @@ static enum sr_api_error claim(const struct request *request, uint64_t epoch,
 
 /* ---- Answering ---- */
 
-static int say(struct sr_bulk *bulk, Strongroom__JoinReply *reply, struct sr_err *err)
+static int send_reply(struct sr_bulk *bulk, Strongroom__JoinReply *reply, struct sr_err *err)
 {
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_JOIN_REPLY;
@@ -169,10 +169,10 @@ static void refuse_request(struct sr_join_server *server, struct sr_bulk *bulk, 
                "name=%.64s address=%s reason=\"%s\" not_logged=%u", name, sr_bulk_address(bulk),
                text, left_out);
     }
-    (void)say(bulk, &reply, NULL);
+    (void)send_reply(bulk, &reply, NULL);
 }
 
-static void welcome(struct sr_join_server *server, struct sr_bulk *bulk, uint64_t member)
+static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, uint64_t member)
 {
     struct sr_err err = {0};
     Strongroom__ClusterRecord *record = NULL;
@@ -184,7 +184,7 @@ static void welcome(struct sr_join_server *server, struct sr_bulk *bulk, uint64_
         reply.cluster_id = server->cluster_id;
         reply.member_id = member;
         reply.record = record;
-        if (say(bulk, &reply, &err) == SR_OK) {
+        if (send_reply(bulk, &reply, &err) == SR_OK) {
             sr_log(SR_LOG_INFO, "join", "let in", "member=%016" PRIx64 " address=%s", member,
                    sr_bulk_address(bulk));
         }
@@ -208,7 +208,7 @@ static enum sr_api_error claim_place(struct request *request, uint64_t epoch,
     own.client_urls = message->client_urls;
     own.n_client_urls = message->n_client_urls;
     own.feature_level = message->feature_level;
-    own.token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, request->asker.claim};
+    own.token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, request->client.claim};
     enum sr_api_error error = claim(request, epoch, &own);
     if (error != SR_API_NONE && error != SR_API_CLUSTER_CHANGED) {
         bool is_final = error == SR_API_MEMBER_CLAIMED || error == SR_API_MEMBER_INVALID ||
@@ -230,7 +230,7 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
         return SR_API_STORE_FAILED;
     }
     enum sr_api_error error = SR_API_MEMBER_NOT_FOUND;
-    size_t at = sr_join_match(record, request->message, &request->asker, &err);
+    size_t at = sr_join_match(record, request->message, &request->client, &err);
     if (record->epoch == 0) {
         refuse_request(request->server, request->bulk, name, true,
                        "the record of the members is not there yet");
@@ -252,7 +252,7 @@ static void serve(struct request *request)
         error = try_once(request, &member);
     }
     if (error == SR_API_NONE) {
-        welcome(request->server, request->bulk, member);
+        accept_request(request->server, request->bulk, member);
     } else if (error == SR_API_CLUSTER_CHANGED) {
         refuse_request(request->server, request->bulk, request->message->name, true,
                        "the members are changing");
@@ -300,9 +300,9 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
                               .claimer = take_claimer(server),
                               .bulk = bulk,
                               .message = message,
-                              .asker.has_name = sr_bulk_has_dns_name(bulk, message->name),
+                              .client.has_name = sr_bulk_has_dns_name(bulk, message->name),
                               .deadline_ms = now_ms() + PATIENCE_MS};
-    sr_token_claim(key, (const char *)message->token.data, message->token.len, request.asker.claim);
+    sr_token_claim(key, (const char *)message->token.data, message->token.len, request.client.claim);
     serve(&request);
     give_back(server, request.claimer);
 }
@@ -337,7 +337,7 @@ void sr_join_server_free(struct sr_join_server *server)
     }
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         enum sr_api_error ignored = SR_API_NONE;
-        (void)take_answer(&server->claimers[i], &ignored);
+        (void)take_result(&server->claimers[i], &ignored);
         sr_mailbox_close(&server->claimers[i].mailbox);
     }
     pthread_mutex_destroy(&server->mutex);

@@ -38,7 +38,7 @@ struct sr_probes {
     struct probe slots[SR_PROBES_MAX];
 };
 
-static int ask_member(const struct probe *probe, struct sr_err *err)
+static int probe_member(const struct probe *probe, struct sr_err *err)
 {
     const struct sr_probes_options *options = &probe->probes->options;
     struct sr_bulk_options bulk = {.cluster_id = options->cluster_id,
@@ -60,19 +60,19 @@ static void *run_probe(void *arg)
 {
     struct probe *probe = arg;
     struct sr_err err = {0};
-    enum sr_api_error answer = SR_API_NONE;
+    enum sr_api_error result = SR_API_NONE;
     uint64_t until_ns = sr_clock_monotonic_ns() + PATIENCE_NS;
-    int status = ask_member(probe, &err);
+    int status = probe_member(probe, &err);
     while (status != SR_OK && status != SR_CLOSED && sr_clock_monotonic_ns() < until_ns) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
-        status = ask_member(probe, &err);
+        status = probe_member(probe, &err);
     }
     if (status != SR_OK) {
-        answer = SR_API_MEMBER_NOT_THERE;
+        result = SR_API_MEMBER_NOT_THERE;
         sr_log(SR_LOG_WARN, "peer", "a member is not where it was said to be",
                "member=%s address=%s reason=\"%s\"", probe->name, probe->address, err.text);
     }
-    sr_origins_answer(probe->probes->options.origins, probe->origin, probe->sequence, answer, 0);
+    sr_origins_post_result(probe->probes->options.origins, probe->origin, probe->sequence, result, 0);
     atomic_store(&probe->is_done, true);
     return NULL;
 }
@@ -108,7 +108,7 @@ static struct probe *find_slot(struct sr_probes *probes)
     return NULL;
 }
 
-bool sr_probes_ask(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
+bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
                    const char *name, const char *address)
 {
     pthread_mutex_lock(&probes->mutex);

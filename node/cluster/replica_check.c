@@ -77,7 +77,7 @@ static void compare_replicas(struct sr_replica_check *check,
     check->checking_index = 0;
 }
 
-static void ask_for_check(struct sr_replica_check *check,
+static void propose_check(struct sr_replica_check *check,
                           const struct sr_controller_options *options, uint64_t now_ms)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
@@ -104,7 +104,7 @@ void sr_replica_check_tick(struct sr_replica_check *check,
         check->checked_at_ms = now_ms; /* the first one when we lead is an interval away */
     } else if (check->checking_index == 0 &&
                now_ms - check->checked_at_ms >= options->check_interval_ms) {
-        ask_for_check(check, options, now_ms);
+        propose_check(check, options, now_ms);
     }
     sr_store_last_check(options->store, &ours);
     if (ours.index != check->reported_index) {

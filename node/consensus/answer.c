@@ -10,14 +10,14 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
-void sr_answer_free(struct sr_answer *answer)
+void sr_result_free(struct sr_result *result)
 {
-    if (answer == NULL) {
+    if (result == NULL) {
         return;
     }
-    sr_buf_close(&answer->body);
-    sr_free(answer->leases);
-    sr_free(answer);
+    sr_buf_close(&result->body);
+    sr_free(result->leases);
+    sr_free(result);
 }
 
 uint64_t sr_origins_add(struct sr_origins *origins, struct sr_mailbox *mailbox)
@@ -43,33 +43,33 @@ struct sr_mailbox *sr_origins_find(const struct sr_origins *origins, uint64_t or
     return NULL;
 }
 
-void sr_origins_answer(const struct sr_origins *origins, uint64_t origin, uint64_t sequence,
+void sr_origins_post_result(const struct sr_origins *origins, uint64_t origin, uint64_t sequence,
                        enum sr_api_error error, uint64_t index)
 {
     struct sr_mailbox *mailbox = sr_origins_find(origins, origin);
     if (mailbox == NULL) {
         return;
     }
-    struct sr_answer *answer = sr_zalloc(sizeof(*answer));
-    answer->sequence = sequence;
-    answer->error = error;
-    answer->index = index;
-    sr_mailbox_post_in_turn(mailbox, &answer->mail);
+    struct sr_result *result = sr_zalloc(sizeof(*result));
+    result->sequence = sequence;
+    result->error = error;
+    result->index = index;
+    sr_mailbox_post_in_turn(mailbox, &result->mail);
 }
 
-void sr_origins_answer_read(const struct sr_origins *origins, struct sr_read *read,
+void sr_origins_complete_read(const struct sr_origins *origins, struct sr_read *read,
                             enum sr_api_error error)
 {
     struct sr_mailbox *mailbox = sr_origins_find(origins, read->origin);
     if (mailbox != NULL) {
-        struct sr_answer *answer = sr_zalloc(sizeof(*answer));
-        answer->sequence = read->sequence;
-        answer->error = error;
-        answer->index = read->index;
-        answer->leases = read->leases;
-        answer->lease_count = read->lease_count;
+        struct sr_result *result = sr_zalloc(sizeof(*result));
+        result->sequence = read->sequence;
+        result->error = error;
+        result->index = read->index;
+        result->leases = read->leases;
+        result->lease_count = read->lease_count;
         read->leases = NULL;
-        sr_mailbox_post_in_turn(mailbox, &answer->mail);
+        sr_mailbox_post_in_turn(mailbox, &result->mail);
     }
     sr_read_free(read);
 }

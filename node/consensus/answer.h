@@ -3,7 +3,7 @@
  * How the consensus loop and the storage thread answer a client loop.
  *
  * Each client loop draws a random origin at its start. Commands and reads carry this origin and a
- * sequence number. Whoever knows the outcome posts a struct sr_answer to the mailbox of that
+ * sequence number. Whoever knows the outcome posts a struct sr_result to the mailbox of that
  * origin. If the call was given up in the meantime, nobody knows the sequence number any more, and
  * the answer is dropped.
  */
@@ -15,7 +15,7 @@
 #include "node/consensus/core/proposal.h"
 #include "proto/api_error.h"
 
-struct sr_answer {
+struct sr_result {
     struct sr_mail mail;
     uint64_t sequence;
     enum sr_api_error error;
@@ -30,7 +30,7 @@ struct sr_answer {
     bool is_local;
 };
 
-void sr_answer_free(struct sr_answer *answer); /* NULL is fine */
+void sr_result_free(struct sr_result *result); /* NULL is fine */
 
 #define SR_ORIGINS_MAX 16
 
@@ -48,10 +48,10 @@ uint64_t sr_origins_add(struct sr_origins *origins, struct sr_mailbox *mailbox);
 /* NULL when the origin belongs to another node, or to an earlier run of this one. */
 struct sr_mailbox *sr_origins_find(const struct sr_origins *origins, uint64_t origin);
 /* Post an answer without a body to @origin, if it is ours. */
-void sr_origins_answer(const struct sr_origins *origins, uint64_t origin, uint64_t sequence,
+void sr_origins_post_result(const struct sr_origins *origins, uint64_t origin, uint64_t sequence,
                        enum sr_api_error error, uint64_t index);
 /* Answer @read, and free it. */
-void sr_origins_answer_read(const struct sr_origins *origins, struct sr_read *read,
+void sr_origins_complete_read(const struct sr_origins *origins, struct sr_read *read,
                             enum sr_api_error error);
 
 #endif

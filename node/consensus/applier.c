@@ -93,24 +93,24 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     if (slot == applier->options.origins->count) {
         return;
     }
-    struct sr_answer *answer = sr_zalloc(sizeof(*answer));
-    answer->sequence = outcome->sequence;
-    answer->error = outcome->error;
-    answer->revision = outcome->revision;
-    answer->term = outcome->term;
-    answer->body = outcome->body;
+    struct sr_result *result = sr_zalloc(sizeof(*result));
+    result->sequence = outcome->sequence;
+    result->error = outcome->error;
+    result->revision = outcome->revision;
+    result->term = outcome->term;
+    result->body = outcome->body;
     outcome->body = (struct sr_buf){0};
 
     struct outbox *outbox = &applier->outboxes[slot];
     if (outbox->newest == NULL) {
-        outbox->oldest = &answer->mail;
+        outbox->oldest = &result->mail;
     } else {
-        outbox->newest->next = &answer->mail;
+        outbox->newest->next = &result->mail;
     }
-    outbox->newest = &answer->mail;
+    outbox->newest = &result->mail;
 }
 
-static void post_answers(struct sr_applier *applier)
+static void post_results(struct sr_applier *applier)
 {
     const struct sr_origins *origins = applier->options.origins;
     for (size_t i = 0; i < origins->count; i++) {
@@ -159,7 +159,7 @@ static void apply_list(struct sr_applier *applier, struct sr_mail *list)
                 sr_err_prefix(&err, "apply entry %llu", (unsigned long long)entry->index);
                 fail_applier(applier, &err);
             }
-            post_answers(applier);
+            post_results(applier);
             sr_store_ring(applier->options.store);
             freeze(applier, false);
         }

@@ -168,14 +168,14 @@ static void start_threads(struct sr_consensus *consensus)
 }
 
 /* Answer those who posted after the loop had taken its last mail. */
-static void answer_late(struct sr_consensus *consensus)
+static void fail_remaining(struct sr_consensus *consensus)
 {
     const struct sr_core_env env = sr_consensus_env(consensus);
     struct sr_mail *list = sr_mailbox_take(&consensus->proposals);
     while (list != NULL) {
         struct sr_proposal *proposal = sr_container(list, struct sr_proposal, mail);
         list = list->next;
-        env.answer(consensus, proposal->origin, proposal->sequence, SR_API_STOPPED, 0);
+        env.post_result(consensus, proposal->origin, proposal->sequence, SR_API_STOPPED, 0);
         env.proposal_done(consensus, proposal);
     }
     list = sr_mailbox_take(&consensus->reads);
@@ -205,7 +205,7 @@ static void tear_down(struct sr_consensus *consensus)
     sr_applier_stop(consensus->applier);
     sr_consensus_loop_close(consensus);
     sr_consensus_record_close(consensus);
-    answer_late(consensus);
+    fail_remaining(consensus);
     sr_mailbox_close(&consensus->proposals);
     sr_mailbox_close(&consensus->reads);
     sr_mailbox_close(&consensus->ops_done);
@@ -310,7 +310,7 @@ static bool is_write_in_vain(const struct sr_consensus *consensus)
 bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *proposal)
 {
     if (is_write_in_vain(consensus)) {
-        sr_origins_answer(consensus->options.origins, proposal->origin, proposal->sequence,
+        sr_origins_post_result(consensus->options.origins, proposal->origin, proposal->sequence,
                           SR_API_NO_LEADER, 0);
         sr_proposal_free(proposal);
         return true;
@@ -332,7 +332,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
 bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
 {
     if (does_loop_hang(consensus)) {
-        sr_origins_answer_read(consensus->options.origins, read, SR_API_NO_LEADER);
+        sr_origins_complete_read(consensus->options.origins, read, SR_API_NO_LEADER);
         return true;
     }
     size_t count = atomic_fetch_add(&consensus->reads_waiting, 1);

@@ -137,11 +137,11 @@ static uint64_t env_durable_index(void *arg)
     return sr_store_durable_index(consensus->options.store);
 }
 
-static void env_answer(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
+static void env_post_result(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
                        uint64_t index)
 {
     struct sr_consensus *consensus = arg;
-    sr_origins_answer(consensus->options.origins, origin, sequence, error, index);
+    sr_origins_post_result(consensus->options.origins, origin, sequence, error, index);
 }
 
 static void env_proposal_done(void *arg, struct sr_proposal *proposal)
@@ -157,7 +157,7 @@ static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error err
 {
     struct sr_consensus *consensus = arg;
     atomic_fetch_sub(&consensus->reads_waiting, 1);
-    sr_origins_answer_read(consensus->options.origins, read, error);
+    sr_origins_complete_read(consensus->options.origins, read, error);
 }
 
 static void env_snapshot_needed(void *arg, uint64_t member)
@@ -188,7 +188,7 @@ struct sr_core_env sr_consensus_env(struct sr_consensus *consensus)
         .apply_backlog = env_apply_backlog,
         .durable_index = env_durable_index,
         .snapshot_needed = env_snapshot_needed,
-        .answer = env_answer,
+        .post_result = env_post_result,
         .proposal_done = env_proposal_done,
         .read_done = env_read_done,
         .fail = sr_consensus_fail,

@@ -32,9 +32,9 @@ struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
 static void free_mail(struct sr_mail *list)
 {
     while (list != NULL) {
-        struct sr_answer *answer = sr_container(list, struct sr_answer, mail);
+        struct sr_result *result = sr_container(list, struct sr_result, mail);
         list = list->next;
-        sr_answer_free(answer);
+        sr_result_free(result);
     }
 }
 
@@ -92,14 +92,14 @@ static struct sr_proposal *make(const struct sr_proposer *proposer, Strongroom__
 }
 
 /* The outcome, if it has come. Outcomes of earlier changes are dropped. */
-static bool take_answer(struct sr_proposer *proposer, enum sr_api_error *ret_error)
+static bool take_result(struct sr_proposer *proposer, enum sr_api_error *ret_error)
 {
     struct sr_mail *list = sr_mailbox_take(&proposer->mailbox);
     bool found = false;
     for (struct sr_mail *mail = list; mail != NULL; mail = mail->next) {
-        const struct sr_answer *answer = sr_container(mail, struct sr_answer, mail);
-        if (answer->sequence == proposer->sequence) {
-            *ret_error = answer->error;
+        const struct sr_result *result = sr_container(mail, struct sr_result, mail);
+        if (result->sequence == proposer->sequence) {
+            *ret_error = result->error;
             found = true;
         }
     }
@@ -111,7 +111,7 @@ static enum sr_api_error await(struct sr_proposer *proposer, unsigned timeout_ms
 {
     uint64_t deadline_ms = sr_clock_monotonic_ns() / 1000000 + timeout_ms;
     enum sr_api_error error = SR_API_TIMED_OUT;
-    while (!take_answer(proposer, &error)) {
+    while (!take_result(proposer, &error)) {
         uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
         if (atomic_load(&proposer->consensus) == NULL) {
             return SR_API_STOPPED;

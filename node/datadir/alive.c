@@ -43,7 +43,7 @@ static bool connects(const struct addrinfo *info)
 }
 
 /* Of "host:port" or "[host]:port". */
-static bool answers(const char *address)
+static bool is_reachable(const char *address)
 {
     char host[256];
     const char *port = strrchr(address, ':');
@@ -83,7 +83,7 @@ static size_t ask_address(struct asked *asked, const char *address, void (*say)(
     if (asked->count < sizeof(asked->addresses) / sizeof(asked->addresses[0])) {
         snprintf(asked->addresses[asked->count++], sizeof(asked->addresses[0]), "%s", address);
     }
-    if (!answers(address)) {
+    if (!is_reachable(address)) {
         return 0;
     }
     snprintf(text, sizeof(text), "something answers at %s, the address of a member", address);

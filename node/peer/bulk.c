@@ -33,8 +33,8 @@ struct sr_bulk {
     struct sr_buf in;
     struct sr_arena arena;
     const Strongroom__Hello *hello; /* in the arena */
-    uint64_t asked_ms, answered_ms; /* our wall clock around the hello */
-    uint64_t their_ms;              /* that of the other side in between; 0: not told */
+    uint64_t request_ms, response_ms; /* our wall clock around the hello */
+    uint64_t remote_ms;              /* that of the other side in between; 0: not told */
 };
 
 struct sr_bulk *sr_bulk_accept(struct sr_blocking *blocking, const atomic_bool *stop)
@@ -122,7 +122,7 @@ static int status_of(Strongroom__Hello__Refusal code)
                                                        : SR_REFUSED;
 }
 
-static int check_answer(const struct sr_bulk_options *options, const Strongroom__Hello *asked,
+static int check_response(const struct sr_bulk_options *options, const Strongroom__Hello *request,
                         const Strongroom__Envelope *envelope, struct sr_err *err)
 {
     if (envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_HELLO) {
@@ -131,17 +131,17 @@ static int check_answer(const struct sr_bulk_options *options, const Strongroom_
     }
     const Strongroom__Hello *hello = envelope->hello;
     bool has_no_id = options->purpose == STRONGROOM__HELLO__PURPOSE__JOIN || options->self == 0;
-    bool is_meant = hello->session == asked->session && hello->purpose == asked->purpose &&
+    bool is_match = hello->session == request->session && hello->purpose == request->purpose &&
                     (has_no_id || (hello->member_id == options->target &&
                                    hello->cluster_id == options->cluster_id));
-    if (is_meant && options->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
+    if (is_match && options->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
         return SR_OK; /* an older version refuses this purpose, but the answer shows that it runs */
     }
     if (hello->refusal[0] != '\0') {
-        return sr_err_set(err, is_meant ? status_of(hello->refusal_code) : SR_REFUSED,
+        return sr_err_set(err, is_match ? status_of(hello->refusal_code) : SR_REFUSED,
                           "the member says: %.200s", hello->refusal);
     }
-    if (!is_meant) {
+    if (!is_match) {
         return sr_err_set(err, SR_REFUSED, "the answer is of another member or to another hello");
     }
     if (hello->format != SR_PEER_FORMAT || (hello->incompatible & ~SR_PEER_INCOMPATIBLE) != 0) {
@@ -169,20 +169,20 @@ static int say_hello(struct sr_bulk *bulk, const struct sr_bulk_options *options
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     envelope.hello = &hello;
-    bulk->asked_ms = sr_clock_wall_ms();
+    bulk->request_ms = sr_clock_wall_ms();
     int status = sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
     if (status != SR_OK) {
         return status;
     }
-    struct sr_frame answer;
-    status = sr_bulk_receive(bulk, &answer, err);
+    struct sr_frame response;
+    status = sr_bulk_receive(bulk, &response, err);
     if (status != SR_OK) {
         return status;
     }
-    status = check_answer(options, &hello, answer.envelope, err);
-    bulk->answered_ms = sr_clock_wall_ms();
-    bulk->hello = status == SR_OK ? answer.envelope->hello : NULL;
-    bulk->their_ms = status == SR_OK ? bulk->hello->wall_ms : 0;
+    status = check_response(options, &hello, response.envelope, err);
+    bulk->response_ms = sr_clock_wall_ms();
+    bulk->hello = status == SR_OK ? response.envelope->hello : NULL;
+    bulk->remote_ms = status == SR_OK ? bulk->hello->wall_ms : 0;
     return status;
 }
 
@@ -193,12 +193,12 @@ const Strongroom__Hello *sr_bulk_hello(const struct sr_bulk *bulk)
 
 bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms)
 {
-    uint64_t theirs = bulk->their_ms;
-    if (theirs == 0 || theirs > INT64_MAX) {
+    uint64_t remote_ms = bulk->remote_ms;
+    if (remote_ms == 0 || remote_ms > INT64_MAX) {
         return false;
     }
-    *ret_ms = theirs < bulk->asked_ms      ? (int64_t)(bulk->asked_ms - theirs)
-              : theirs > bulk->answered_ms ? -(int64_t)(theirs - bulk->answered_ms)
+    *ret_ms = remote_ms < bulk->request_ms      ? (int64_t)(bulk->request_ms - remote_ms)
+              : remote_ms > bulk->response_ms ? -(int64_t)(remote_ms - bulk->response_ms)
                                            : 0;
     return true;
 }

@@ -15,7 +15,7 @@ struct bulk_call {
     struct sr_peers *peers;
     struct sr_bulk *bulk;
     uv_thread_t thread;
-    Strongroom__Hello answer; /* to the hello of the other side */
+    Strongroom__Hello response; /* to the hello of the other side */
     uint64_t member;
     uint8_t key[32]; /* of the other side's certificate */
     atomic_bool is_done;
@@ -27,10 +27,10 @@ static void serve_bulk(void *arg)
     struct sr_err err = {0};
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
-    envelope.hello = &call->answer;
+    envelope.hello = &call->response;
     if (sr_bulk_send(call->bulk, &envelope, (struct sr_bytes){NULL, 0}, &err) == SR_OK) {
         const struct sr_peers *peers = call->peers;
-        peers->events.on_bulk(peers->arg, call->bulk, call->answer.purpose, call->member);
+        peers->events.on_bulk(peers->arg, call->bulk, call->response.purpose, call->member);
     }
     sr_bulk_close(call->bulk);
     atomic_store(&call->is_done, true);
@@ -60,7 +60,7 @@ bool bulk_is_busy(struct sr_peers *peers, const struct sr_stream *stream,
     size_t all = 0;
     size_t own = 0;
     for (const struct bulk_call *at = peers->bulk_calls; at != NULL; at = at->next) {
-        if (at->answer.purpose == purpose) {
+        if (at->response.purpose == purpose) {
             all++;
             own += memcmp(at->key, key, sizeof(key)) == 0;
         }
@@ -82,7 +82,7 @@ bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongro
     call->peers = peers;
     call->member = hello->member_id;
     call->bulk = sr_bulk_accept(blocking, &peers->is_bulk_stopped);
-    link_fill_answer(peers, &call->answer, hello);
+    link_fill_response(peers, &call->response, hello);
     if (uv_thread_create(&call->thread, serve_bulk, call) != 0) {
         sr_log(SR_LOG_ERROR, "peer", "no thread for a bulk connection", "");
         sr_bulk_close(call->bulk);

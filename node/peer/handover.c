@@ -86,7 +86,7 @@ void handover_drained(struct outgoing *outgoing)
 
 struct greeting {
     struct outgoing *outgoing;
-    bool is_answered;
+    bool has_response;
     bool is_accepted;
 };
 
@@ -94,10 +94,10 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
 {
     struct greeting *greeting = arg;
     const struct handover *handover = &greeting->outgoing->handover;
-    greeting->is_answered = true;
+    greeting->has_response = true;
     greeting->is_accepted = handover->state == HANDOVER_GREETING &&
                             frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_HELLO &&
-                            outgoing_check_answer(greeting->outgoing, handover->stream,
+                            outgoing_check_response(greeting->outgoing, handover->stream,
                                                   frame->envelope->hello, &(struct sr_err){0});
     return false;
 }
@@ -114,7 +114,7 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
         sr_stream_redirect(stream, &outgoing_events);
         sr_log(SR_LOG_INFO, "peer", "link renewed", "member=%s", outgoing->member->name);
         handover_cancel(outgoing);
-    } else if (greeting.is_answered || status != SR_OK) {
+    } else if (greeting.has_response || status != SR_OK) {
         give_up(outgoing, "the hello was refused");
     }
 }

@@ -95,7 +95,7 @@ static void refuse_hello(struct incoming *incoming, const Strongroom__Hello *hel
     } else {
         report_refusal(claimed, address, refusal->text);
     }
-    link_answer_hello(peers, incoming->stream, hello, refusal);
+    link_respond_hello(peers, incoming->stream, hello, refusal);
     incoming_close(incoming, false);
 }
 
@@ -135,7 +135,7 @@ static void greet_bulk(struct incoming *incoming, const Strongroom__Hello *hello
         return;
     }
     if (hello->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
-        link_answer_hello(peers, incoming->stream, hello, &refusal);
+        link_respond_hello(peers, incoming->stream, hello, &refusal);
         incoming_close(incoming, false);
         return;
     }
@@ -195,11 +195,11 @@ static void greet(struct incoming *incoming, const Strongroom__Hello *hello)
         return;
     }
     accept_link(incoming, member, hello);
-    link_answer_hello(peers, incoming->stream, hello, &refusal);
+    link_respond_hello(peers, incoming->stream, hello, &refusal);
     outgoing_hurry(&member->outgoing);
 }
 
-static void answer_ping(struct incoming *incoming, const Strongroom__Ping *ping)
+static void send_pong(struct incoming *incoming, const Strongroom__Ping *ping)
 {
     Strongroom__Pong pong = STRONGROOM__PONG__INIT;
     pong.sent_ns = ping->sent_ns;
@@ -226,7 +226,7 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
     } else if (is_hello) {
         greet(incoming, frame->envelope->hello);
     } else if (kind == STRONGROOM__ENVELOPE__MESSAGE_PING) {
-        answer_ping(incoming, frame->envelope->ping);
+        send_pong(incoming, frame->envelope->ping);
     } else {
         sr_check(incoming->member->current == incoming); /* or messages could change places */
         peers->events.on_frame(peers->arg, incoming->member->id, frame);

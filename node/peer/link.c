@@ -170,33 +170,33 @@ void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uin
     send_hello(stream, &hello);
 }
 
-void link_fill_answer(const struct sr_peers *peers, Strongroom__Hello *answer,
-                      const Strongroom__Hello *asked)
+void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *response,
+                      const Strongroom__Hello *request)
 {
-    fill_hello(peers, answer, asked->member_id, asked->session);
-    answer->purpose = asked->purpose;
-    if (asked->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
-        answer->initial_incarnations = peers->initial_incarnations;
-        answer->n_initial_incarnations = peers->initial_incarnation_count;
+    fill_hello(peers, response, request->member_id, request->session);
+    response->purpose = request->purpose;
+    if (request->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
+        response->initial_incarnations = peers->initial_incarnations;
+        response->n_initial_incarnations = peers->initial_incarnation_count;
     }
 }
 
 void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
-                         const Strongroom__Hello *asked)
+                         const Strongroom__Hello *request)
 {
     Strongroom__Hello hello;
-    link_fill_answer(peers, &hello, asked);
-    peers->events.respond(peers->arg, sr_stream_peer_address(stream), asked, &hello);
+    link_fill_response(peers, &hello, request);
+    peers->events.respond(peers->arg, sr_stream_peer_address(stream), request, &hello);
     send_hello(stream, &hello);
 }
 
-void link_answer_hello(const struct sr_peers *peers, struct sr_stream *stream,
-                       const Strongroom__Hello *asked, const struct refusal *refusal)
+void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
+                       const Strongroom__Hello *request, const struct refusal *refusal)
 {
     Strongroom__Hello hello;
     char text[REASON_MAX];
     memcpy(text, refusal->text, sizeof(text));
-    link_fill_answer(peers, &hello, asked);
+    link_fill_response(peers, &hello, request);
     hello.refusal_code = refusal->code;
     hello.refusal = text;
     send_hello(stream, &hello);

@@ -101,7 +101,7 @@ void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns)
     outgoing->ping_ns = now_ns;
     outgoing->sent_bytes_at_ping = sr_stream_sent(outgoing->stream);
     outgoing->has_backlog_at_ping = sr_stream_pending(outgoing->stream) > 0;
-    outgoing->pings_unanswered++;
+    outgoing->pings_outstanding++;
 }
 
 /* Whether the member says that we were removed. TLS has proved who it is; its answer must show that
@@ -114,7 +114,7 @@ static bool is_told_removed(const struct outgoing *outgoing, const Strongroom__H
            hello->session == outgoing->session;
 }
 
-bool outgoing_check_answer(const struct outgoing *outgoing, const struct sr_stream *stream,
+bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_stream *stream,
                            const Strongroom__Hello *hello, struct sr_err *err)
 {
     if (hello->refusal[0] != '\0') {
@@ -139,7 +139,7 @@ static void come_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
     outgoing->state = OUTGOING_UP;
     outgoing->input.frame_bytes_max = HELLO_FRAME_BYTES_MAX; /* pongs are small too */
     outgoing->up_since_ns = sr_clock_monotonic_ns();
-    outgoing->pings_unanswered = 0;
+    outgoing->pings_outstanding = 0;
     uv_timer_stop(&outgoing->timer);
     sr_gauge_set(&outgoing->member->metrics.up, 1);
     link_note_hello(outgoing->peers, outgoing->member, hello);
@@ -158,7 +158,7 @@ static void take_pong(struct outgoing *outgoing, const Strongroom__Pong *pong)
     }
     sr_histogram_observe(&outgoing->member->metrics.round_trip,
                          sr_clock_monotonic_ns() - pong->sent_ns);
-    outgoing->pings_unanswered = 0;
+    outgoing->pings_outstanding = 0;
     /* Only now the link has proved to work. One that comes up and falls keeps its back-off. */
     outgoing->backoff_ms = BACKOFF_MIN_MS;
     outgoing->reported[0] = '\0';
@@ -167,11 +167,11 @@ static void take_pong(struct outgoing *outgoing, const Strongroom__Pong *pong)
     }
 }
 
-static void on_answer(struct outgoing *outgoing, const Strongroom__Hello *hello)
+static void on_hello_response(struct outgoing *outgoing, const Strongroom__Hello *hello)
 {
     struct sr_peers *peers = outgoing->peers;
     struct sr_err err = {0};
-    if (outgoing_check_answer(outgoing, outgoing->stream, hello, &err)) {
+    if (outgoing_check_response(outgoing, outgoing->stream, hello, &err)) {
         come_up(outgoing, hello);
         return;
     }
@@ -187,7 +187,7 @@ static bool on_frame(void *arg, const struct sr_frame *frame)
     struct outgoing *outgoing = arg;
     Strongroom__Envelope__MessageCase kind = frame->envelope->message_case;
     if (outgoing->state == OUTGOING_GREETING && kind == STRONGROOM__ENVELOPE__MESSAGE_HELLO) {
-        on_answer(outgoing, frame->envelope->hello);
+        on_hello_response(outgoing, frame->envelope->hello);
     } else if (outgoing->state == OUTGOING_UP && kind == STRONGROOM__ENVELOPE__MESSAGE_PONG) {
         take_pong(outgoing, frame->envelope->pong);
     } else {
@@ -309,9 +309,9 @@ void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns)
      * after the other side is gone. */
     bool is_moving = outgoing->has_backlog_at_ping &&
                      sr_stream_sent(outgoing->stream) != outgoing->sent_bytes_at_ping;
-    if (outgoing->pings_unanswered >= PINGS_UNANSWERED_MAX && !is_moving) {
+    if (outgoing->pings_outstanding >= PINGS_OUTSTANDING_MAX && !is_moving) {
         struct sr_err err;
-        sr_err_set(&err, SR_TIMEOUT, "no answer to %u pings", outgoing->pings_unanswered);
+        sr_err_set(&err, SR_TIMEOUT, "no answer to %u pings", outgoing->pings_outstanding);
         drop_link(outgoing, &err);
         return;
     }

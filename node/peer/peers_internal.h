@@ -36,7 +36,7 @@
 
 #define PING_INTERVAL_MS 1000
 /* A link is dead after this many pings without an answer, unless its backlog still shrinks. */
-#define PINGS_UNANSWERED_MAX 5
+#define PINGS_OUTSTANDING_MAX 5
 /* The other side pings each second. Its connection is dead after this time without a byte. */
 #define SILENCE_MAX_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 /* For connecting and TLS, and then for the hello and its answer. */
@@ -105,7 +105,7 @@ struct outgoing {
     char reported[REASON_MAX]; /* the reason logged last; "" when the link has proved to work */
     uint64_t up_since_ns;
     uint64_t ping_ns; /* when the newest ping left */
-    unsigned pings_unanswered;
+    unsigned pings_outstanding;
     uint64_t sent_bytes_at_ping;
     bool has_backlog_at_ping;
     struct handover handover;
@@ -218,17 +218,17 @@ struct refusal {
 };
 void link_refuse(struct refusal *refusal, Strongroom__Hello__Refusal code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Send our hello to @target, or our answer to the hello @asked. */
+/* Send our hello to @target, or our answer to the hello @request. */
 void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uint64_t target,
                      uint64_t session);
-void link_answer_hello(const struct sr_peers *peers, struct sr_stream *stream,
-                       const Strongroom__Hello *asked, const struct refusal *refusal);
-/* Send the response that events.respond makes to @asked. */
+void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
+                       const Strongroom__Hello *request, const struct refusal *refusal);
+/* Send the response that events.respond makes to @request. */
 void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
-                         const Strongroom__Hello *asked);
-/* Set the fields that every answer to @asked has. */
-void link_fill_answer(const struct sr_peers *peers, Strongroom__Hello *answer,
-                      const Strongroom__Hello *asked);
+                         const Strongroom__Hello *request);
+/* Set the fields that every answer to @request has. */
+void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *response,
+                      const Strongroom__Hello *request);
 /* Whether we understand the format of what will follow @hello. Clears or fills @refusal. */
 bool link_check_format(const Strongroom__Hello *hello, struct refusal *refusal);
 /* Remember what the accepted @hello says about @member. */
@@ -271,7 +271,7 @@ bool handover_is_overdue(struct sr_stream *stream, unsigned *ticks);
 extern const struct sr_stream_events outgoing_events;
 void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns);
 /* Whether @hello, which came on @stream, accepts ours. */
-bool outgoing_check_answer(const struct outgoing *outgoing, const struct sr_stream *stream,
+bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_stream *stream,
                            const Strongroom__Hello *hello, struct sr_err *err);
 void outgoing_init(struct outgoing *outgoing, struct sr_peers *peers, struct member *member);
 void outgoing_start(struct outgoing *outgoing);

@@ -192,10 +192,10 @@ void rpc_budget_leave(struct rpc_call *call)
     }
 }
 
-void rpc_budget_answer(struct rpc_call *call, size_t size)
+void rpc_budget_set_response(struct rpc_call *call, size_t size)
 {
-    sr_gauge_add(&metrics_of(call)->answer_bytes, (int64_t)size - (int64_t)call->answer_bytes);
-    call->answer_bytes = size;
+    sr_gauge_add(&metrics_of(call)->response_bytes, (int64_t)size - (int64_t)call->response_bytes);
+    call->response_bytes = size;
 }
 
 /* The larger an answer has become, the more of the memory it may use. So the answers that began
@@ -204,17 +204,17 @@ bool rpc_call_gather(struct sr_call *public_call, size_t size)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     size_t half = sr_budget(SR_BUDGET_RESPONSES) / 2;
-    size_t others = held(&metrics_of(call)->answer_bytes) - call->answer_bytes;
-    bool fits = size <= call->answer_bytes || others + size <= half + (size < half ? size : half);
+    size_t others = held(&metrics_of(call)->response_bytes) - call->response_bytes;
+    bool fits = size <= call->response_bytes || others + size <= half + (size < half ? size : half);
     if (fits) {
-        rpc_budget_answer(call, size);
+        rpc_budget_set_response(call, size);
     }
     return fits;
 }
 
-bool rpc_budget_is_full_of_answers(const struct rpc_loop *loop)
+bool rpc_budget_responses_full(const struct rpc_loop *loop)
 {
-    return held(&loop->rpc->metrics.answer_bytes) > sr_budget(SR_BUDGET_RESPONSES);
+    return held(&loop->rpc->metrics.response_bytes) > sr_budget(SR_BUDGET_RESPONSES);
 }
 
 /* ---- Who is too slow ---- */
@@ -240,7 +240,7 @@ void rpc_budget_press(struct rpc_loop *loop, uint64_t now_ns)
 {
     const struct sr_rpc_metrics *metrics = &loop->rpc->metrics;
     set_rate(&loop->bodies, held(&metrics->arriving_bytes) > sr_budget(SR_BUDGET_BODIES), now_ns);
-    set_rate(&loop->answers, held(&metrics->answer_bytes) > sr_budget(SR_BUDGET_RESPONSES) / 2,
+    set_rate(&loop->responses, held(&metrics->response_bytes) > sr_budget(SR_BUDGET_RESPONSES) / 2,
              now_ns);
 }
 
@@ -257,11 +257,11 @@ static bool is_body_too_slow(const struct rpc_call *call, uint64_t now_ns)
             (rate > 0 && is_slower(call->body.size, elapsed_ns, PRESSED_GRACE_NS, rate)));
 }
 
-static bool is_answer_too_slow(const struct rpc_call *call, uint64_t now_ns)
+static bool is_response_too_slow(const struct rpc_call *call, uint64_t now_ns)
 {
-    uint64_t rate = call->connection->loop->answers.rate;
-    bool goes = call->state == RPC_CALL_ANSWERED || call->streams;
-    return rate > 0 && goes && call->answer_bytes > 0 &&
+    uint64_t rate = call->connection->loop->responses.rate;
+    bool goes = call->state == RPC_CALL_RESPONDED || call->streams;
+    return rate > 0 && goes && call->response_bytes > 0 &&
            is_slower(call->reply_offset, now_ns - call->began_ns, PRESSED_GRACE_NS, rate);
 }
 
@@ -296,7 +296,7 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
             sr_count(&metrics_of(call)->too_slow, 1);
             rpc_call_refuse(call, SR_GRPC_UNAVAILABLE,
                             "strongroom: the request came too slowly: it had no effect");
-        } else if (is_answer_too_slow(call, now_ns)) {
+        } else if (is_response_too_slow(call, now_ns)) {
             sr_count(&metrics_of(call)->too_slow, 1);
             rpc_loop_complain(connection->loop, "connection closed", address,
                               "others need the memory of its answers, which it hardly takes");

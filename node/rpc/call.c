@@ -99,7 +99,7 @@ enum rpc_call_state rpc_call_leave(struct rpc_call *call)
     enum rpc_call_state state = call->state;
     rpc_deadlines_remove(&connection->loop->deadlines, call);
     connection->ready_count -= state == RPC_CALL_READY;
-    call->state = RPC_CALL_ANSWERED;
+    call->state = RPC_CALL_RESPONDED;
     rpc_budget_leave(call);
     if (call->call.is_secret) {
         sr_secret_wipe(call->body.data, call->body.size);
@@ -129,15 +129,15 @@ void rpc_call_free(struct rpc_call *call)
         loop->handler.on_cancel(loop->handler.arg, &call->call);
     }
     enum rpc_call_state left = rpc_call_leave(call);
-    if (left != RPC_CALL_ANSWERED) {
+    if (left != RPC_CALL_RESPONDED) {
         rpc_metrics_record(&loop->rpc->metrics, &call->call, SR_GRPC_CANCELLED,
                            left == RPC_CALL_HANDED);
     }
-    rpc_budget_answer(call, 0);
+    rpc_budget_set_response(call, 0);
     rpc_budget_close_call(call);
-    sr_check(connection->answer_bytes >= call->reply_left);
-    connection->answer_bytes -= call->reply_left;
-    connection->answers_waiting -= call->reply_left > 0;
+    sr_check(connection->response_bytes >= call->reply_left);
+    connection->response_bytes -= call->reply_left;
+    connection->responses_queued -= call->reply_left > 0;
     if (connection->receiving == call) {
         connection->receiving = NULL;
     }
@@ -166,7 +166,7 @@ void rpc_call_refuse(struct rpc_call *call, enum sr_grpc_code code, const char *
     if (handed) {
         loop->handler.on_cancel(loop->handler.arg, &call->call);
     }
-    rpc_answer(call, "200", code, text, handed);
+    rpc_respond_status(call, "200", code, text, handed);
 }
 
 void rpc_call_expire(struct rpc_call *call)

@@ -23,7 +23,7 @@ enum rpc_call_state {
     RPC_CALL_BODY,     /* its message is arriving */
     RPC_CALL_READY,    /* complete; waits for answers to leave, for memory, or for the turn's end */
     RPC_CALL_HANDED,   /* the service has it */
-    RPC_CALL_ANSWERED, /* its answer is complete; nghttp2 may still be sending it */
+    RPC_CALL_RESPONDED, /* its answer is complete; nghttp2 may still be sending it */
 };
 
 enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_POST, RPC_OPTIONS };
@@ -87,7 +87,7 @@ struct rpc_call {
     size_t arriving_bytes;    /* size of the message before the service has it */
     size_t served_bytes;      /* the same while the service has it */
     size_t read_bytes;        /* instead of served_bytes after rpc_call_read */
-    size_t answer_bytes;      /* of the answer, gathered or not taken yet */
+    size_t response_bytes;      /* of the answer, gathered or not taken yet */
 
     /* The answer. */
     struct sr_buf reply;

@@ -205,7 +205,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     }
     connection->closing = true;
     cancel_calls(connection);
-    sr_check(connection->call_count == 0 && connection->answer_bytes == 0);
+    sr_check(connection->call_count == 0 && connection->response_bytes == 0);
     rpc_http1_free(connection->http1);
     nghttp2_session_del(connection->session);
     unlink_connection(connection);

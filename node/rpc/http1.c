@@ -89,7 +89,7 @@ void http1_refuse(struct rpc_http1 *http1, const char *status)
     char text[128];
     int size = snprintf(text, sizeof(text),
                         "HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", status);
-    bool is_between = http1->is_complete && http1->is_answered;
+    bool is_between = http1->is_complete && http1->response_complete;
     if (!http1->has_begun || is_between) {
         write_text(http1, text, (size_t)size);
     }
@@ -188,7 +188,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     if (!http1->has_begun) {
         http1_refuse(http1, "400 Bad Request");
     }
-    http1->is_answered = true;
+    http1->response_complete = true;
     http1->is_over = http1->is_over || !http1->keeps_alive || error_code != NGHTTP2_NO_ERROR;
     sr_buf_clear(&http1->body);
     sr_buf_trim(&http1->body);
@@ -254,7 +254,7 @@ int rpc_http1_new(struct rpc_connection *connection, struct rpc_http1 **ret, str
     nghttp2_session_callbacks *callbacks = NULL;
     nghttp2_option *option = NULL;
     http1->connection = connection;
-    http1->is_complete = http1->is_answered = true; /* as between two requests */
+    http1->is_complete = http1->response_complete = true; /* as between two requests */
     http_parser_init(&http1->parser, HTTP_REQUEST);
     http1->parser.data = http1;
     int failure = nghttp2_session_callbacks_new(&callbacks);

@@ -49,7 +49,7 @@ struct rpc_http1 {
     struct sr_buf head; /* as text, until it is complete */
     bool has_length;
     bool has_begun; /* the head is on its way */
-    bool is_answered;
+    bool response_complete;
 };
 
 /* An HTTP/1.1 client in front of the session of @connection. SR_LIMIT when memory is short. */

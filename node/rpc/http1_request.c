@@ -29,7 +29,7 @@ static int on_begin(http_parser *parser)
     struct rpc_http1 *http1 = http1_of(parser);
     http1->head_ns = sr_clock_monotonic_ns();
     http1->stream_id = 0;
-    http1->is_complete = http1->is_answered = http1->has_begun = http1->has_length = false;
+    http1->is_complete = http1->response_complete = http1->has_begun = http1->has_length = false;
     http1->header_count = 0;
     http1->is_value = true; /* the first name begins a header */
     sr_buf_clear(&http1->target);
@@ -109,7 +109,7 @@ static int on_head(http_parser *parser)
 static int on_body(http_parser *parser, const char *data, size_t size)
 {
     struct rpc_http1 *http1 = http1_of(parser);
-    if (!http1->is_answered) {
+    if (!http1->response_complete) {
         sr_buf_append(&http1->body, data, size);
         (void)nghttp2_session_resume_data(http1->client, http1->stream_id);
     }
@@ -120,7 +120,7 @@ static int on_complete(http_parser *parser)
 {
     struct rpc_http1 *http1 = http1_of(parser);
     http1->is_complete = true;
-    if (!http1->is_answered) {
+    if (!http1->response_complete) {
         (void)nghttp2_session_resume_data(http1->client, http1->stream_id);
     }
     http_parser_pause(parser, 1);
@@ -132,7 +132,7 @@ static int on_complete(http_parser *parser)
 /* Whether the next bytes of the input can be used now. */
 static bool can_parse(const struct rpc_http1 *http1)
 {
-    bool is_between = http1->is_complete && !http1->is_answered;
+    bool is_between = http1->is_complete && !http1->response_complete;
     return !http1->is_over && !is_between && http1->body.size < BODY_WAITING_MAX;
 }
 

@@ -89,8 +89,8 @@ void rpc_budget_gathered(struct rpc_call *call, size_t size);
 /* Nobody needs the message any more. */
 void rpc_budget_leave(struct rpc_call *call);
 /* The answer holds @size bytes now. */
-void rpc_budget_answer(struct rpc_call *call, size_t size);
-bool rpc_budget_is_full_of_answers(const struct rpc_loop *loop);
+void rpc_budget_set_response(struct rpc_call *call, size_t size);
+bool rpc_budget_responses_full(const struct rpc_loop *loop);
 /* Call these two about 10 times a second. The first sets how fast clients have to be, the second
  * ends the calls of @connection that are too slow. */
 void rpc_budget_press(struct rpc_loop *loop, uint64_t now_ns);
@@ -119,31 +119,31 @@ void rpc_stream_end(struct rpc_call *call, enum sr_grpc_code code, const char *t
 
 extern const struct sr_call_operations rpc_operations;
 /* The reply of @call is complete, and nghttp2 is to fetch @size bytes for it. */
-void rpc_answer_holds(struct rpc_call *call, size_t size);
+void rpc_response_queued(struct rpc_call *call, size_t size);
 /* It has fetched @size of them. */
-void rpc_answer_took(struct rpc_call *call, size_t size);
+void rpc_response_consumed(struct rpc_call *call, size_t size);
 /* nghttp2 copies @value; @name lives as long as the program. */
 nghttp2_nv rpc_copied_header(const char *name, struct sr_bytes value);
 /* As sr_call_end and sr_call_fail. */
 void rpc_end_stream(struct sr_call *public_call);
 void rpc_fail_call(struct sr_call *public_call, enum sr_grpc_code code, const char *text);
 /* Send the headers of an answer without an error. nghttp2 gets the data from @read. */
-void rpc_answer_begin(struct rpc_call *call, nghttp2_data_source_read_callback read);
+void rpc_response_begin(struct rpc_call *call, nghttp2_data_source_read_callback read);
 /* Make the trailers grpc-status and grpc-message; returns how many. @ret_trailers borrows @text. */
-size_t rpc_answer_trailers(enum sr_grpc_code code, struct sr_bytes text,
+size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text,
                            nghttp2_nv ret_trailers[2]);
 /* An answer was given to nghttp2, which returned @result. When that is not 0, nghttp2 has no memory
  * left, and the connection is ended. */
-void rpc_answer_submitted(struct rpc_call *call, int result);
+void rpc_response_submitted(struct rpc_call *call, int result);
 
 /* Answer with an error, in one frame, under @http_status, which must be a string literal. A stream
  * that has begun ends with the error. @known as in rpc_metrics_record. */
-void rpc_answer(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
+void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
                 const char *text, bool known);
 /* Do not answer, but reset the stream with @error_code. The metrics count @code. */
-void rpc_answer_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code);
+void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code);
 /* @frame was sent. If it ends an answer while the client still sends, ask the client to stop. */
-void rpc_answer_sent(struct rpc_connection *connection, const nghttp2_frame *frame);
+void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *frame);
 
 /* ---- A connection ---- */
 
@@ -189,8 +189,8 @@ struct rpc_connection {
     size_t large_bytes;      /* sum over the calls; at most SR_BUDGET_CONNECTION_BODIES, or one */
     size_t unadmitted_count; /* calls whose window waits for room */
     uint64_t received_bytes; /* of all bodies so far */
-    size_t answer_bytes;     /* of answers that nghttp2 has not fetched yet */
-    size_t answers_waiting;  /* the number of these answers */
+    size_t response_bytes;     /* of answers that nghttp2 has not fetched yet */
+    size_t responses_queued;  /* the number of these answers */
     char actor[SR_ACTOR_BYTES_MAX + 1];
     uint8_t client[SR_CLIENT_BYTES_MAX]; /* as in struct sr_call */
     size_t client_size;
@@ -284,7 +284,7 @@ struct rpc_loop {
     struct rpc_deadlines deadlines;
     size_t inflated_bytes; /* unpacked in this turn */
     struct rpc_pressure bodies;
-    struct rpc_pressure answers;
+    struct rpc_pressure responses;
     bool draining;
     bool drain_reported;
     bool stopping;

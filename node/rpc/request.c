@@ -20,7 +20,7 @@
 #define REFILL_BYTES_MIN (1024 * 1024)
 /* Fewer answers than this never hold back further calls, however large they are. So one slow
  * download does not stop everything else on its connection. */
-#define ANSWERS_WAITING_MIN 4
+#define RESPONSES_QUEUED_MIN 4
 /* What a call adds to unheard_bytes. Even a rejected call stays until its error is sent, so a
  * client that does not read is paused after a few thousand, however small their frames are. */
 #define UNHEARD_CALL_BYTES 256
@@ -93,7 +93,7 @@ static bool decompress(struct rpc_call *call)
     }
     char text[SR_ERR_TEXT_MAX + 64];
     snprintf(text, sizeof(text), "grpc: received message after decompression: %s", err.text);
-    rpc_answer(call, "200", status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL,
+    rpc_respond_status(call, "200", status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL,
                text, false);
     return false;
 }
@@ -127,11 +127,11 @@ static void hand_over(struct rpc_call *call)
 }
 
 /* Whether answers, of this connection or of all, have to leave before the next call begins. */
-static bool is_full_of_answers(const struct rpc_connection *connection)
+static bool responses_full(const struct rpc_connection *connection)
 {
-    return (connection->answers_waiting >= ANSWERS_WAITING_MIN &&
-            connection->answer_bytes > (size_t)SR_CONNECTION_WRITE_BYTES_MAX) ||
-           (connection->answers_waiting > 0 && rpc_budget_is_full_of_answers(connection->loop));
+    return (connection->responses_queued >= RESPONSES_QUEUED_MIN &&
+            connection->response_bytes > (size_t)SR_CONNECTION_WRITE_BYTES_MAX) ||
+           (connection->responses_queued > 0 && rpc_budget_responses_full(connection->loop));
 }
 
 /* Whether @call waits for the end of the turn. So do the unary calls behind it. */
@@ -147,7 +147,7 @@ static bool is_put_off(const struct rpc_call *call)
 static void message_complete(struct rpc_call *call)
 {
     struct rpc_connection *connection = call->connection;
-    if (is_put_off(call) || is_full_of_answers(connection) || !rpc_budget_may_hand(call)) {
+    if (is_put_off(call) || responses_full(connection) || !rpc_budget_may_hand(call)) {
         call->state = RPC_CALL_READY;
         connection->ready_count++;
         return;
@@ -172,7 +172,7 @@ void rpc_request_dispatch_ready(struct rpc_connection *connection)
 {
     struct rpc_call *next = NULL;
     for (struct rpc_call *call = oldest_ready(connection);
-         call != NULL && connection->ready_count > 0 && !is_full_of_answers(connection);
+         call != NULL && connection->ready_count > 0 && !responses_full(connection);
          call = next) {
         next = call->next;
         if (call->state == RPC_CALL_READY && rpc_budget_may_hand(call)) {
@@ -276,7 +276,7 @@ static void end_of_request(struct rpc_call *call)
     } else if (call->state == RPC_CALL_BODY && call->json != NULL) {
         message_complete(call);
     } else if (call->state == RPC_CALL_BODY) {
-        rpc_answer(call, "200", SR_GRPC_UNKNOWN, call->prefix_size == 0 ? "EOF" : "unexpected EOF",
+        rpc_respond_status(call, "200", SR_GRPC_UNKNOWN, call->prefix_size == 0 ? "EOF" : "unexpected EOF",
                    false);
     }
 }

@@ -51,24 +51,24 @@ static nghttp2_nv content_type_header(const struct rpc_call *call)
 
 /* ---- What waits ---- */
 
-void rpc_answer_holds(struct rpc_call *call, size_t size)
+void rpc_response_queued(struct rpc_call *call, size_t size)
 {
     sr_check(call->reply_left == 0);
-    rpc_budget_answer(call, call->reply.size);
+    rpc_budget_set_response(call, call->reply.size);
     call->began_ns = sr_clock_monotonic_ns();
     call->reply_left = size;
-    call->connection->answer_bytes += size;
-    call->connection->answers_waiting += size > 0;
+    call->connection->response_bytes += size;
+    call->connection->responses_queued += size > 0;
 }
 
-void rpc_answer_took(struct rpc_call *call, size_t size)
+void rpc_response_consumed(struct rpc_call *call, size_t size)
 {
     if (size > 0) {
         sr_check(size <= call->reply_left);
         call->reply_offset += size;
         call->reply_left -= size;
-        call->connection->answer_bytes -= size;
-        call->connection->answers_waiting -= call->reply_left == 0;
+        call->connection->response_bytes -= size;
+        call->connection->responses_queued -= call->reply_left == 0;
     }
 }
 
@@ -79,7 +79,7 @@ static ssize_t read_reply(nghttp2_session *session, int32_t stream_id, uint8_t *
 {
     (void)user_data;
     struct rpc_call *call = source->ptr;
-    sr_check(call->stream_id == stream_id && call->state == RPC_CALL_ANSWERED);
+    sr_check(call->stream_id == stream_id && call->state == RPC_CALL_RESPONDED);
     size_t filled = 0;
     if (call->reply_offset < GRPC_PREFIX_BYTES) {
         uint8_t prefix[GRPC_PREFIX_BYTES] = {0};
@@ -93,7 +93,7 @@ static ssize_t read_reply(nghttp2_session *session, int32_t stream_id, uint8_t *
         memcpy(out + filled, call->reply.data + call->reply_offset + filled - GRPC_PREFIX_BYTES,
                wanted - filled);
     }
-    rpc_answer_took(call, wanted);
+    rpc_response_consumed(call, wanted);
     if (call->reply_left == 0) {
         *data_flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         nghttp2_nv trailer = constant_header("grpc-status", "0");
@@ -104,7 +104,7 @@ static ssize_t read_reply(nghttp2_session *session, int32_t stream_id, uint8_t *
     return (ssize_t)wanted;
 }
 
-void rpc_answer_submitted(struct rpc_call *call, int result)
+void rpc_response_submitted(struct rpc_call *call, int result)
 {
     if (result != 0) {
         nghttp2_session_terminate_session(call->connection->session, NGHTTP2_INTERNAL_ERROR);
@@ -112,11 +112,11 @@ void rpc_answer_submitted(struct rpc_call *call, int result)
     rpc_connection_mark_dirty(call->connection);
 }
 
-void rpc_answer_begin(struct rpc_call *call, nghttp2_data_source_read_callback read)
+void rpc_response_begin(struct rpc_call *call, nghttp2_data_source_read_callback read)
 {
     nghttp2_nv headers[] = {constant_header(":status", "200"), content_type_header(call)};
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = read};
-    rpc_answer_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
+    rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
                                                        headers, 2, &provider));
 }
 
@@ -135,27 +135,27 @@ static void reply_once(struct sr_call *public_call, struct sr_buf *message)
     }
     rpc_call_leave(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, public_call, SR_GRPC_OK, true);
-    rpc_answer_holds(call, GRPC_PREFIX_BYTES + call->reply.size);
-    rpc_answer_begin(call, read_reply);
+    rpc_response_queued(call, GRPC_PREFIX_BYTES + call->reply.size);
+    rpc_response_begin(call, read_reply);
 }
 
-size_t rpc_answer_trailers(enum sr_grpc_code code, struct sr_bytes text, nghttp2_nv ret_trailers[2])
+size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text, nghttp2_nv ret_trailers[2])
 {
     ret_trailers[0] = constant_header("grpc-status", code_texts[code]);
     ret_trailers[1] = rpc_copied_header("grpc-message", text);
     return text.size == 0 ? 1 : 2;
 }
 
-void rpc_answer(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
+void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
                 const char *text, bool known)
 {
-    sr_check(call->state != RPC_CALL_ANSWERED && (unsigned)code < SR_RPC_CODES);
+    sr_check(call->state != RPC_CALL_RESPONDED && (unsigned)code < SR_RPC_CODES);
     if (call->streams) {
         rpc_stream_end(call, code, text);
         return;
     }
     rpc_call_leave(call);
-    rpc_budget_answer(call, 0);
+    rpc_budget_set_response(call, 0);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, known);
     if (call->is_web) {
         rpc_web_fail(call, http_status, code, text);
@@ -167,7 +167,7 @@ void rpc_answer(struct rpc_call *call, const char *http_status, enum sr_grpc_cod
         constant_header(":status", http_status), content_type_header(call),
         constant_header("grpc-status", code_texts[code]),
         rpc_copied_header("grpc-message", (struct sr_bytes){encoded.data, encoded.size})};
-    rpc_answer_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
+    rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
                                                        headers, encoded.size == 0 ? 3 : 4, NULL));
     sr_buf_close(&encoded);
 }
@@ -176,14 +176,14 @@ void rpc_fail_call(struct sr_call *public_call, enum sr_grpc_code code, const ch
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     sr_check(call->state == RPC_CALL_HANDED && code != SR_GRPC_OK);
-    rpc_answer(call, "200", code, text, code != SR_GRPC_UNIMPLEMENTED);
+    rpc_respond_status(call, "200", code, text, code != SR_GRPC_UNIMPLEMENTED);
 }
 
 void rpc_end_stream(struct sr_call *public_call)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     sr_check(call->state == RPC_CALL_HANDED);
-    rpc_answer(call, "200", SR_GRPC_OK, "", true);
+    rpc_respond_status(call, "200", SR_GRPC_OK, "", true);
 }
 
 const struct sr_call_operations rpc_operations = {.reply = reply_once,
@@ -195,17 +195,17 @@ const struct sr_call_operations rpc_operations = {.reply = reply_once,
                                                   .resume = rpc_stream_resume,
                                                   .has_room = rpc_stream_has_room};
 
-void rpc_answer_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code)
+void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code)
 {
-    sr_check(call->state != RPC_CALL_ANSWERED && !call->streams);
+    sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
     rpc_call_leave(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, false);
-    rpc_answer_submitted(call,
+    rpc_response_submitted(call,
                          nghttp2_submit_rst_stream(call->connection->session, NGHTTP2_FLAG_NONE,
                                                    call->stream_id, error_code));
 }
 
-void rpc_answer_sent(struct rpc_connection *connection, const nghttp2_frame *frame)
+void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *frame)
 {
     if ((frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) ||
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {

@@ -52,7 +52,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
 static int on_frame_send(nghttp2_session *session, const nghttp2_frame *frame, void *user_data)
 {
     (void)session;
-    rpc_answer_sent(user_data, frame);
+    rpc_response_sent(user_data, frame);
     return 0;
 }
 

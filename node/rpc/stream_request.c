@@ -102,7 +102,7 @@ static size_t hand_messages(struct rpc_call *call)
             break;
         }
         call->is_paused = !hand_message(call, message);
-        if (call->state == RPC_CALL_ANSWERED) {
+        if (call->state == RPC_CALL_RESPONDED) {
             break;
         }
         at = call->is_paused ? at : end;
@@ -138,7 +138,7 @@ static void end_messages(struct rpc_call *call)
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
     if (call->json != NULL && call->body.size == 0 && call->state == RPC_CALL_BODY) {
         (void)hand_message(call, (struct sr_bytes){0}); /* no JSON at all is an empty message */
-        if (call->state == RPC_CALL_ANSWERED) {
+        if (call->state == RPC_CALL_RESPONDED) {
             return;
         }
     }
@@ -153,7 +153,7 @@ static void end_messages(struct rpc_call *call)
 static void go_on(struct rpc_call *call)
 {
     size_t taken = hand_messages(call);
-    if (call->state == RPC_CALL_ANSWERED) {
+    if (call->state == RPC_CALL_RESPONDED) {
         return;
     }
     sr_buf_consume(&call->body, taken);
@@ -172,7 +172,7 @@ static void go_on(struct rpc_call *call)
 
 void rpc_stream_take(struct rpc_call *call, const uint8_t *data, size_t size)
 {
-    if (call->state == RPC_CALL_ANSWERED) {
+    if (call->state == RPC_CALL_RESPONDED) {
         return;
     }
     sr_buf_append(&call->body, data, size);
@@ -182,7 +182,7 @@ void rpc_stream_take(struct rpc_call *call, const uint8_t *data, size_t size)
 
 void rpc_stream_half_close(struct rpc_call *call)
 {
-    if (call->state != RPC_CALL_ANSWERED) {
+    if (call->state != RPC_CALL_RESPONDED) {
         call->half_closed = true;
         go_on(call);
     }

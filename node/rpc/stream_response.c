@@ -17,7 +17,7 @@ static int submit_trailers(struct rpc_call *call)
 {
     nghttp2_nv trailers[2];
     struct sr_bytes text = {call->end_text.data, call->end_text.size};
-    size_t count = rpc_answer_trailers(call->end_code, text, trailers);
+    size_t count = rpc_response_trailers(call->end_code, text, trailers);
     return nghttp2_submit_trailer(call->connection->session, call->stream_id, trailers, count);
 }
 
@@ -31,7 +31,7 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
     size_t taken = size < call->reply_left ? size : call->reply_left;
     if (taken > 0) {
         memcpy(out, call->reply.data + call->reply_offset, taken);
-        rpc_answer_took(call, taken);
+        rpc_response_consumed(call, taken);
     }
     if (call->wants_room && call->reply_left < ROOM_BYTES) {
         call->wants_room = false;
@@ -40,18 +40,18 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
     if (call->reply_left > 0) {
         return (ssize_t)taken;
     }
-    if (call->state == RPC_CALL_ANSWERED && call->is_web) {
+    if (call->state == RPC_CALL_RESPONDED && call->is_web) {
         *data_flags |= NGHTTP2_DATA_FLAG_EOF;
         return (ssize_t)taken;
     }
-    if (call->state == RPC_CALL_ANSWERED) {
+    if (call->state == RPC_CALL_RESPONDED) {
         *data_flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         return submit_trailers(call) == 0 ? (ssize_t)taken : NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     sr_buf_clear(&call->reply);
     sr_buf_trim(&call->reply);
     call->reply_offset = 0;
-    rpc_budget_answer(call, 0);
+    rpc_budget_set_response(call, 0);
     return taken > 0 ? (ssize_t)taken : NGHTTP2_ERR_DEFERRED;
 }
 
@@ -63,7 +63,7 @@ static void resume_stream(struct rpc_call *call)
         if (call->is_web) {
             rpc_web_begin_stream(call, read_stream);
         } else {
-            rpc_answer_begin(call, read_stream);
+            rpc_response_begin(call, read_stream);
         }
         return;
     }
@@ -85,17 +85,17 @@ static size_t begin_adding(struct rpc_call *call)
 static void end_adding(struct rpc_call *call, size_t before)
 {
     size_t added = call->reply.size - before;
-    call->connection->answers_waiting += call->reply_left == 0 && added > 0;
+    call->connection->responses_queued += call->reply_left == 0 && added > 0;
     call->reply_left += added;
-    call->connection->answer_bytes += added;
-    rpc_budget_answer(call, call->reply.size);
+    call->connection->response_bytes += added;
+    rpc_budget_set_response(call, call->reply.size);
 }
 
 bool rpc_stream_has_room(struct sr_call *public_call)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     bool has_room =
-        call->reply_left < ROOM_BYTES && !rpc_budget_is_full_of_answers(call->connection->loop);
+        call->reply_left < ROOM_BYTES && !rpc_budget_responses_full(call->connection->loop);
     call->wants_room = !has_room;
     return has_room;
 }
@@ -105,7 +105,7 @@ bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     sr_check(call->state == RPC_CALL_HANDED && message->size <= UINT32_MAX);
     if (!rpc_stream_has_room(public_call) &&
-        (rpc_budget_is_full_of_answers(call->connection->loop) ||
+        (rpc_budget_responses_full(call->connection->loop) ||
          call->reply_left + message->size > SR_STREAM_BYTES_WAITING_MAX)) {
         return false;
     }
@@ -125,7 +125,7 @@ bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
 
 void rpc_stream_end(struct rpc_call *call, enum sr_grpc_code code, const char *text)
 {
-    sr_check(call->streams && call->state != RPC_CALL_ANSWERED);
+    sr_check(call->streams && call->state != RPC_CALL_RESPONDED);
     if (call->is_web) {
         size_t before = begin_adding(call);
         rpc_web_put_end(call, code, text);

@@ -22,7 +22,7 @@ static const char *status_text(unsigned status)
 }
 
 /* Answer with the page of the service that @call asks for. */
-static void answer_with_page(struct rpc_call *call)
+static void respond_with_page(struct rpc_call *call)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
     char *path = (char *)call->path.data;
@@ -34,16 +34,16 @@ static void answer_with_page(struct rpc_call *call)
         .path = path, .query = query == NULL ? "" : query, .status = 200, .type = "text/plain"};
     /* Clients read /version to choose a protocol before they log in. */
     if (call->call.is_anonymous && strcmp(path, "/version") != 0) {
-        rpc_web_answer_text(call, "403", "a client certificate is required\n");
+        rpc_web_respond_text(call, "403", "a client certificate is required\n");
         return;
     }
     bool is_there = handler->on_page != NULL && handler->on_page(handler->arg, &page);
     if (!is_there) {
-        rpc_web_answer_text(call, "404", "404 page not found\n");
+        rpc_web_respond_text(call, "404", "404 page not found\n");
     } else if (call->method == RPC_GET || call->method == RPC_HEAD) {
-        rpc_web_answer(call, status_text(page.status), page.type, &page.body);
+        rpc_web_respond(call, status_text(page.status), page.type, &page.body);
     } else {
-        rpc_web_answer_text(call, "405", "Method Not Allowed\n");
+        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
     }
     sr_buf_close(&page.body);
 }
@@ -59,17 +59,17 @@ bool rpc_web_begin(struct rpc_call *call)
     struct sr_buf nothing = {0};
     call->json = sr_gateway_find(sr_bytes_of(path));
     if (call->method == RPC_OPTIONS) {
-        rpc_web_answer(call, "200", "application/json", &nothing);
+        rpc_web_respond(call, "200", "application/json", &nothing);
     } else if (call->json != NULL && call->method != RPC_POST) {
-        rpc_web_answer_text(call, "405", "Method Not Allowed\n");
+        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
     } else if (call->json != NULL) {
         call->call.path = call->json->path;
         call->call.operations = &rpc_web_operations;
         return false;
     } else if (is_below_v3(path)) {
-        rpc_web_answer_text(call, "404", "Not Found\n");
+        rpc_web_respond_text(call, "404", "Not Found\n");
     } else {
-        answer_with_page(call);
+        respond_with_page(call);
     }
     return true;
 }

@@ -66,7 +66,7 @@ static void add_header(struct head *head, const char *name, const char *value)
 }
 
 /* @read NULL: there is no body. @length SIZE_MAX: it is not known. */
-static void begin_answer(struct rpc_call *call, const char *status, const char *type, size_t length,
+static void begin_response(struct rpc_call *call, const char *status, const char *type, size_t length,
                          nghttp2_data_source_read_callback read)
 {
     struct head head = {.count = 0};
@@ -89,7 +89,7 @@ static void begin_answer(struct rpc_call *call, const char *status, const char *
         add_header(&head, "content-length", length_text);
     }
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = read};
-    rpc_answer_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
+    rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
                                                        head.headers, head.count,
                                                        read == NULL ? NULL : &provider));
 }
@@ -105,7 +105,7 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *o
     struct rpc_call *call = source->ptr;
     size_t taken = size < call->reply_left ? size : call->reply_left;
     memcpy(out, call->reply.data + call->reply_offset, taken);
-    rpc_answer_took(call, taken);
+    rpc_response_consumed(call, taken);
     *data_flags |= call->reply_left == 0 ? NGHTTP2_DATA_FLAG_EOF : 0;
     return (ssize_t)taken;
 }
@@ -115,14 +115,14 @@ static void send_reply(struct rpc_call *call, const char *status, const char *ty
 {
     size_t size = call->reply.size;
     bool has_body = size > 0 && call->method != RPC_HEAD;
-    rpc_answer_holds(call, has_body ? size : 0);
-    begin_answer(call, status, type, size, has_body ? read_body : NULL);
+    rpc_response_queued(call, has_body ? size : 0);
+    begin_response(call, status, type, size, has_body ? read_body : NULL);
 }
 
-void rpc_web_answer(struct rpc_call *call, const char *status, const char *type,
+void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
                     struct sr_buf *body)
 {
-    sr_check(call->state != RPC_CALL_ANSWERED && !call->streams);
+    sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
     rpc_call_leave(call);
     rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, SR_GRPC_OK, false);
     sr_buf_close(&call->reply);
@@ -131,11 +131,11 @@ void rpc_web_answer(struct rpc_call *call, const char *status, const char *type,
     send_reply(call, status, type);
 }
 
-void rpc_web_answer_text(struct rpc_call *call, const char *status, const char *text)
+void rpc_web_respond_text(struct rpc_call *call, const char *status, const char *text)
 {
     struct sr_buf body = {0};
     sr_buf_append(&body, text, strlen(text));
-    rpc_web_answer(call, status, "text/plain; charset=utf-8", &body);
+    rpc_web_respond(call, status, "text/plain; charset=utf-8", &body);
 }
 
 /* etcd has one form for calls with one answer, and another for streams. */
@@ -232,7 +232,7 @@ void rpc_web_put_end(struct rpc_call *call, enum sr_grpc_code code, const char *
 
 void rpc_web_begin_stream(struct rpc_call *call, nghttp2_data_source_read_callback read)
 {
-    begin_answer(call, "200", JSON, SIZE_MAX, read);
+    begin_response(call, "200", JSON, SIZE_MAX, read);
 }
 
 /* ---- One large message: call->reply has it packed ---- */
@@ -265,7 +265,7 @@ static void make_piece(struct rpc_call *call)
     if (download->is_last) {
         put_last_chunk(call, &download->piece);
     }
-    rpc_answer_took(call, download->writer.at - before);
+    rpc_response_consumed(call, download->writer.at - before);
 }
 
 static ssize_t read_download(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t size,
@@ -309,8 +309,8 @@ static void reply_json(struct sr_call *public_call, struct sr_buf *message)
     *message = (struct sr_buf){0};
     call->download = sr_zalloc(sizeof(*call->download));
     sr_to_json_begin(&call->download->writer, call->json->response, packed);
-    rpc_answer_holds(call, call->reply.size);
-    begin_answer(call, "200", JSON, SIZE_MAX, read_download);
+    rpc_response_queued(call, call->reply.size);
+    begin_response(call, "200", JSON, SIZE_MAX, read_download);
 }
 
 const struct sr_call_operations rpc_web_operations = {.reply = reply_json,

@@ -142,7 +142,7 @@ static bool is_readable(int fd, int timeout_ms)
     return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, timeout_ms) > 0;
 }
 
-static void answer(const char *text)
+static void respond(const char *text)
 {
     (void)send(sealed.caller, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT);
     close(sealed.caller);
@@ -161,13 +161,13 @@ static bool take_request(const char *path, struct sr_config **ret)
     if (!is_readable(sealed.caller, REQUEST_MS) ||
         recv(sealed.caller, request, sizeof(request) - 1, MSG_DONTWAIT) <= 0 ||
         strcmp(request, SR_UNSEAL_REQUEST) != 0) {
-        answer("not a request");
+        respond("not a request");
     } else if (getsockopt(sealed.caller, SOL_SOCKET, SO_PEERCRED, &sealed.who,
                           &(socklen_t){sizeof(sealed.who)}) != 0 ||
                (sealed.who.uid != 0 && sealed.who.uid != geteuid())) {
-        answer("only root and the user of the node may unseal it");
+        respond("only root and the user of the node may unseal it");
     } else if (sr_config_load(path, ret, &err) != SR_OK) {
-        answer(err.text);
+        respond(err.text);
     }
     return sealed.caller >= 0;
 }
@@ -237,7 +237,7 @@ static int note_attempt(const struct sr_err *failure, struct sr_err *err)
                              failure == NULL ? "node.unseal" : "node.unseal_failed", text, err);
 }
 
-void sr_sealed_answer(const struct sr_err *failure)
+void sr_sealed_respond(const struct sr_err *failure)
 {
     struct sr_err err = {0};
     if (sealed.caller < 0) {
@@ -255,10 +255,10 @@ void sr_sealed_answer(const struct sr_err *failure)
     if (failure != NULL) { /* the start may have had keys already */
         sr_log(SR_LOG_ERROR, "node", "not unsealed", "uid=%u reason=\"%s\"", sealed.who.uid,
                failure->text);
-        answer(failure->text);
+        respond(failure->text);
         sr_log_finish();
         sr_seal_again(sealed.note);
     }
     sr_log(SR_LOG_WARN, "node", "unsealed", "uid=%u", sealed.who.uid);
-    answer(SR_UNSEAL_DONE);
+    respond(SR_UNSEAL_DONE);
 }

@@ -22,6 +22,6 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
  */
 void sr_sealed_close_port(void);
 /* Tell who has asked how the start went. With a @failure it seals again, and does not return. */
-void sr_sealed_answer(const struct sr_err *failure);
+void sr_sealed_respond(const struct sr_err *failure);
 
 #endif

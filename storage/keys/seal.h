@@ -68,7 +68,7 @@ enum {
     SR_DOMAIN_AUDIT = 14,          /* blocks of the audit log */
     SR_DOMAIN_SUBJECT_FILE = 16,   /* the subjects' keys on a node */
     SR_DOMAIN_SUBJECT_OBJECT = 17, /* the same at a target */
-    SR_DOMAIN_SUBJECT_ANSWER = 18, /* remembered answers with values of subjects */
+    SR_DOMAIN_SUBJECT_RESULT = 18, /* remembered answers with values of subjects */
 };
 
 /* @size random bytes from the system; aborts if there are none. */

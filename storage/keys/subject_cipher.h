@@ -47,7 +47,7 @@ int sr_subject_decrypt(struct sr_subject_cipher *cipher, struct sr_bytes name, s
 enum sr_derivation {
     SR_DERIVE_EPOCH = 'E',
     SR_DERIVE_SUBJECT = 'S',
-    SR_DERIVE_ANSWER = 'A',
+    SR_DERIVE_RESULT = 'A',
     SR_DERIVE_SALT = 'V'
 };
 

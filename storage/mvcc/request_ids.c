@@ -67,13 +67,13 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
     return SR_OK;
 }
 
-static void answer_from(const struct sr_remembered *item, uint64_t digest, struct sr_outcome *ret)
+static void copy_result(const struct sr_remembered *item, uint64_t digest, struct sr_outcome *ret)
 {
     if (item->digest != digest) {
         ret->error = SR_API_REQUEST_ID_REUSED;
         return;
     }
-    ret->error = item->without_body ? SR_API_ANSWER_FORGOTTEN : item->error;
+    ret->error = item->without_body ? SR_API_RESULT_NOT_STORED : item->error;
     ret->revision = item->revision;
     sr_buf_append(&ret->body, item->body, item->size);
 }
@@ -114,7 +114,7 @@ static int find_on_disk(struct sr_store *store, uint64_t number, const struct sr
             sr_err_set(err, SR_CORRUPT, "request %llu is another one", (unsigned long long)number);
         goto out;
     }
-    answer_from(item, digest, ret);
+    copy_result(item, digest, ret);
 out:
     sr_free(item);
     sr_decryptor_close(&decryptor);
@@ -133,7 +133,7 @@ int sr_requests_find(struct sr_store *store, const struct sr_request_name *name,
         return SR_NOT_FOUND;
     }
     if (fresh != NULL) {
-        answer_from(fresh, digest, ret);
+        copy_result(fresh, digest, ret);
         return SR_OK;
     }
     return find_on_disk(store, number, name, digest, ret, err);
@@ -155,7 +155,7 @@ void sr_requests_remember(struct sr_store *store, const struct sr_request_name *
                           uint64_t digest, const struct sr_outcome *outcome, bool without_body)
 {
     struct sr_requests *requests = store->requests;
-    if (outcome->body.size > SR_REMEMBERED_ANSWER_BYTES_MAX) {
+    if (outcome->body.size > SR_DEDUP_RESULT_BYTES_MAX) {
         without_body = true;
     }
     size_t size = without_body ? 0 : outcome->body.size;

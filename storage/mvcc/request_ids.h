@@ -38,7 +38,7 @@ struct sr_remembered {
     uint64_t digest; /* Command.request_digest */
     enum sr_api_error error;
     int64_t revision;
-    bool without_body; /* it was larger than SR_REMEMBERED_ANSWER_BYTES_MAX */
+    bool without_body; /* it was larger than SR_DEDUP_RESULT_BYTES_MAX */
     size_t size;
     uint8_t body[];
 };
@@ -48,7 +48,7 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
                     struct sr_request_name *ret, struct sr_err *err);
 
 /* Look for a remembered answer, and set error, revision and body of @ret to it. The error is
- * SR_API_ANSWER_FORGOTTEN when the answer was too large to keep, and SR_API_REQUEST_ID_REUSED, with
+ * SR_API_RESULT_NOT_STORED when the answer was too large to keep, and SR_API_REQUEST_ID_REUSED, with
  * nothing of the answer, when its @digest was different. SR_NOT_FOUND (without @err) when
  * @name is not remembered. Any other status: the store has failed. */
 int sr_requests_find(struct sr_store *store, const struct sr_request_name *name, uint64_t digest,

@@ -187,7 +187,7 @@ struct sr_view {
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
     struct sr_part *erasure; /* a reference, for hidden.h; NULL: no subject was ever hidden */
     bool shows_hidden;       /* set for a moment by code that must reach hidden records */
-    struct sr_buf *shown; /* gets the struct sr_subject of each value in an answer; may be NULL */
+    struct sr_buf *response_subjects; /* gets the struct sr_subject of each value in an answer; may be NULL */
     struct sr_err err;
 };
 

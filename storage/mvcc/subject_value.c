@@ -47,8 +47,8 @@ int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct 
 int sr_view_response_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                        struct sr_buf *value, struct sr_err *err)
 {
-    struct sr_buf *shown = view->shown;
-    if (shown == NULL) {
+    struct sr_buf *subjects = view->response_subjects;
+    if (subjects == NULL) {
         return sr_view_plain_value(view, key, version, value, err);
     }
     int status = sr_view_value(view, key, version, value, err);
@@ -58,9 +58,9 @@ int sr_view_response_value(struct sr_view *view, struct sr_bytes key, const stru
     struct sr_subject subject =
         sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value->data, value->size});
     status = sr_view_decrypt(view, key, value, err);
-    if (status == SR_OK && (shown->size == 0 || memcmp(shown->data + shown->size - sizeof(subject),
+    if (status == SR_OK && (subjects->size == 0 || memcmp(subjects->data + subjects->size - sizeof(subject),
                                                        &subject, sizeof(subject)) != 0)) {
-        sr_buf_append(shown, &subject, sizeof(subject));
+        sr_buf_append(subjects, &subject, sizeof(subject));
     }
     return status;
 }

@@ -196,7 +196,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
         return SR_OK;
     }
     /* Only the node that answers finds an answer too large. The command took effect on all. */
-    if (error == SR_API_ANSWER_FORGOTTEN || error == SR_API_RESPONSE_TOO_LARGE) {
+    if (error == SR_API_RESULT_NOT_STORED || error == SR_API_RESPONSE_TOO_LARGE) {
         error = SR_API_NONE;
     }
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};

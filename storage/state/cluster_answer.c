@@ -11,32 +11,32 @@
 #include "storage/state/cluster_change.h"
 
 /* One member's message, with the memory that it points to. */
-struct described {
+struct member_message {
     Etcdserverpb__Member member;
     char peer_url[SR_URL_BYTES_MAX + 1];
     char *peer_urls[1];
 };
 
 struct list {
-    struct described described[SR_MEMBERS_MAX];
+    struct member_message member_message[SR_MEMBERS_MAX];
     Etcdserverpb__Member *pointers[SR_MEMBERS_MAX];
     size_t count;
 };
 
-static void describe(struct described *described, const Strongroom__MemberRecord *record)
+static void describe(struct member_message *member_message, const Strongroom__MemberRecord *record)
 {
-    etcdserverpb__member__init(&described->member);
-    (void)snprintf(described->peer_url, sizeof(described->peer_url), "https://%s",
+    etcdserverpb__member__init(&member_message->member);
+    (void)snprintf(member_message->peer_url, sizeof(member_message->peer_url), "https://%s",
                    record->peer_address);
-    described->peer_urls[0] = described->peer_url;
-    described->member.id = record->id;
-    described->member.peerurls = described->peer_urls;
-    described->member.n_peerurls = 1;
-    described->member.islearner = !record->voter;
+    member_message->peer_urls[0] = member_message->peer_url;
+    member_message->member.id = record->id;
+    member_message->member.peerurls = member_message->peer_urls;
+    member_message->member.n_peerurls = 1;
+    member_message->member.islearner = !record->voter;
     if (record->feature_level > 0) {
-        described->member.name = record->name;
-        described->member.clienturls = record->client_urls;
-        described->member.n_clienturls = record->n_client_urls;
+        member_message->member.name = record->name;
+        member_message->member.clienturls = record->client_urls;
+        member_message->member.n_clienturls = record->n_client_urls;
     }
 }
 
@@ -44,8 +44,8 @@ static void list_members(struct list *list, const Strongroom__ClusterRecord *rec
 {
     list->count = record->n_members;
     for (size_t i = 0; i < record->n_members; i++) {
-        describe(&list->described[i], record->members[i]);
-        list->pointers[i] = &list->described[i].member;
+        describe(&list->member_message[i], record->members[i]);
+        list->pointers[i] = &list->member_message[i].member;
     }
 }
 
@@ -55,7 +55,7 @@ static void append(struct sr_buf *body, const ProtobufCMessage *message)
     protobuf_c_message_pack(message, sr_buf_extend(body, size));
 }
 
-static void answer_add(const Strongroom__ClusterRecord *record, uint64_t id, struct sr_buf *body)
+static void pack_add_response(const Strongroom__ClusterRecord *record, uint64_t id, struct sr_buf *body)
 {
     struct list list;
     Etcdserverpb__MemberAddResponse response = ETCDSERVERPB__MEMBER_ADD_RESPONSE__INIT;
@@ -71,7 +71,7 @@ static void answer_add(const Strongroom__ClusterRecord *record, uint64_t id, str
 }
 
 /* The responses of Remove, Update and Promote have the same fields. */
-static void answer_members(const Strongroom__ClusterRecord *record, struct sr_buf *body)
+static void pack_members_response(const Strongroom__ClusterRecord *record, struct sr_buf *body)
 {
     struct list list;
     Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
@@ -81,7 +81,7 @@ static void answer_members(const Strongroom__ClusterRecord *record, struct sr_bu
     append(body, &response.base);
 }
 
-static void answer_alarm(const Strongroom__AlarmRecord *alarm, struct sr_buf *body)
+static void pack_alarm_response(const Strongroom__AlarmRecord *alarm, struct sr_buf *body)
 {
     Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
     Etcdserverpb__AlarmMember member = ETCDSERVERPB__ALARM_MEMBER__INIT;
@@ -93,25 +93,25 @@ static void answer_alarm(const Strongroom__AlarmRecord *alarm, struct sr_buf *bo
     append(body, &response.base);
 }
 
-void sr_cluster_answer(const Strongroom__ClusterRecord *before,
+void sr_cluster_pack_response(const Strongroom__ClusterRecord *before,
                        const Strongroom__ClusterRecord *record,
                        const Strongroom__ClusterChange *change, struct sr_buf *body)
 {
     switch (change->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
-        answer_add(record, change->add->id, body);
+        pack_add_response(record, change->add->id, body);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
-        answer_members(record, body);
+        pack_members_response(record, body);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
-        answer_alarm(change->raise, body);
+        pack_alarm_response(change->raise, body);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
         if (before->epoch != record->epoch) { /* it was there */
-            answer_alarm(change->clear, body);
+            pack_alarm_response(change->clear, body);
         }
         break;
     default:

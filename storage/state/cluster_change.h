@@ -22,7 +22,7 @@ enum sr_api_error sr_cluster_change(const Strongroom__ClusterRecord *record,
 /* Append the answer to @change, packed without its header, to @body. It is etcd's message:
  * MemberAddResponse and the like, or an AlarmResponse with the alarm that was raised or cleared.
  * @before is the record before the change, @record the one after it. */
-void sr_cluster_answer(const Strongroom__ClusterRecord *before,
+void sr_cluster_pack_response(const Strongroom__ClusterRecord *before,
                        const Strongroom__ClusterRecord *record,
                        const Strongroom__ClusterChange *change, struct sr_buf *body);
 

@@ -147,10 +147,10 @@ static int change_record(struct sr_store *store, struct sr_statehash *hash,
     if (packed.size > 0) {
         status = install_record(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }
-    if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_open(reply)) {
+    if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
         after = unpack_cluster(store->parts[SR_PART_CLUSTER]);
         sr_check(after != NULL);
-        sr_cluster_answer(before, after, change, &reply->buf);
+        sr_cluster_pack_response(before, after, change, &reply->buf);
         strongroom__cluster_record__free_unpacked(after, NULL);
     }
     strongroom__cluster_record__free_unpacked(before, NULL);

@@ -58,7 +58,7 @@ static enum sr_api_error prepare(struct step *step)
 
 static void reply_with(const struct step *step, unsigned field, const ProtobufCMessage *message)
 {
-    if (sr_reply_open(step->reply)) {
+    if (sr_reply_is_open(step->reply)) {
         struct sr_buf *buf = &step->reply->buf;
         size_t content = sr_response_begin(buf, (uint8_t)SR_RESPONSE_BYTES(field));
         (void)protobuf_c_message_pack(

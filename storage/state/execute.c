@@ -132,10 +132,10 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
  * remembered: an answer is a little larger while it is being built. */
 static size_t body_limit(const struct sr_applying *applying, bool wanted)
 {
-    const size_t least = (size_t)2 * SR_REMEMBERED_ANSWER_BYTES_MAX;
-    const size_t most = sr_budget_cap(SR_BUDGET_RESPONSES, SR_RESPONSE_BYTES_MAX);
-    size_t left = most > applying->body_bytes ? most - applying->body_bytes : 0;
-    return wanted && left > least ? left : least;
+    const size_t min_bytes = (size_t)2 * SR_DEDUP_RESULT_BYTES_MAX;
+    const size_t max_bytes = sr_budget_cap(SR_BUDGET_RESPONSES, SR_RESPONSE_BYTES_MAX);
+    size_t left = max_bytes > applying->body_bytes ? max_bytes - applying->body_bytes : 0;
+    return wanted && left > min_bytes ? left : min_bytes;
 }
 
 /* The node that took the command has asked the same. But permissions may have changed since then:
@@ -157,7 +157,7 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
 
 /* An answer may have records, so it belongs to its user. The first try may have come before that
  * was so, or before authentication was on. SR_NOT_FOUND: remember the answer under @ret_name. */
-static int find_first_answer(struct sr_store *store, const Strongroom__Command *command,
+static int find_original_result(struct sr_store *store, const Strongroom__Command *command,
                              struct sr_request_name *ret_name, struct sr_outcome *outcome,
                              struct sr_err *err)
 {
@@ -169,12 +169,12 @@ static int find_first_answer(struct sr_store *store, const Strongroom__Command *
         return status;
     }
     const struct sr_part *cluster = store->parts[SR_PART_CLUSTER];
-    struct sr_request_name own = {0};
-    status = sr_request_name(command, command->user->user, &own, err);
+    struct sr_request_name user_name = {0};
+    status = sr_request_name(command, command->user->user, &user_name, err);
     if (cluster != NULL && cluster->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
-        *ret_name = own;
+        *ret_name = user_name;
     }
-    return status == SR_OK ? sr_requests_find(store, &own, command->request_digest, outcome, err)
+    return status == SR_OK ? sr_requests_find(store, &user_name, command->request_digest, outcome, err)
                            : status;
 }
 
@@ -189,7 +189,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         return checked;
     }
     if (has_id) {
-        int status = find_first_answer(store, command, &name, outcome, err);
+        int status = find_original_result(store, command, &name, outcome, err);
         if (status == SR_OK && outcome->error == SR_API_REQUEST_ID_REUSED) {
             outcome->revision = store->apply.revision; /* audited as any rejected command */
         } else if (status == SR_OK) {
@@ -216,10 +216,10 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     struct sr_reply reply = {.wanted = wanted || has_id,
                              .limit = body_limit(store->applying, wanted)};
     int64_t before = store->apply.revision;
-    struct sr_buf shown = {0};
-    store->writer->shown = has_id ? &shown : NULL;
+    struct sr_buf subjects = {0};
+    store->writer->response_subjects = has_id ? &subjects : NULL;
     int status = execute(store, command, outcome, &reply, err);
-    store->writer->shown = NULL;
+    store->writer->response_subjects = NULL;
     sr_check(store->apply.revision - before <= 1);
     if (status == SR_OK && outcome->error == SR_API_NONE) {
         (void)sr_reply_fits(&reply);
@@ -230,13 +230,13 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     /* When the members have changed meanwhile, the request is sent again, maybe with the same id.
      * So this outcome is not remembered. */
     if (status == SR_OK && has_id && outcome->error != SR_API_CLUSTER_CHANGED) {
-        status = sr_subject_answer_remember(store, &name, command->request_digest, outcome,
-                                            reply.too_large, &shown, err);
+        status = sr_subject_result_store(store, &name, command->request_digest, outcome,
+                                            reply.too_large, &subjects, err);
     }
-    sr_buf_close(&shown);
+    sr_buf_close(&subjects);
     if (status == SR_OK && reply.too_large) {
         outcome->error =
-            outcome->revision > before ? SR_API_ANSWER_FORGOTTEN : SR_API_RESPONSE_TOO_LARGE;
+            outcome->revision > before ? SR_API_RESULT_NOT_STORED : SR_API_RESPONSE_TOO_LARGE;
     }
     return status;
 }

@@ -44,7 +44,7 @@ static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest
     lease.number = store->apply.leases_granted + 1;
     sr_lease_add(store, &lease);
     sr_count(&store->metrics.leases_granted, 1);
-    if (sr_reply_open(reply)) {
+    if (sr_reply_is_open(reply)) {
         sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(GRANT_RESPONSE_ID), lease.id);
         sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(GRANT_RESPONSE_TTL), lease.ttl);
     }

@@ -18,7 +18,7 @@
 
 enum { PUT_RESPONSE_PREV_KV = 2, DELETE_RESPONSE_DELETED = 2, DELETE_RESPONSE_PREV_KVS = 3 };
 
-void sr_reply_give_up(struct sr_reply *reply)
+void sr_reply_discard(struct sr_reply *reply)
 {
     reply->too_large = true;
     sr_buf_close(&reply->buf);
@@ -26,10 +26,10 @@ void sr_reply_give_up(struct sr_reply *reply)
 
 bool sr_reply_fits(struct sr_reply *reply)
 {
-    if (sr_reply_open(reply) && reply->buf.size > reply->limit) {
-        sr_reply_give_up(reply);
+    if (sr_reply_is_open(reply) && reply->buf.size > reply->limit) {
+        sr_reply_discard(reply);
     }
-    return sr_reply_open(reply);
+    return sr_reply_is_open(reply);
 }
 
 struct sr_change sr_change_begin(struct sr_store *store, struct sr_statehash *hash)
@@ -78,11 +78,11 @@ static int reply_previous(struct sr_change *change, uint8_t tag, struct sr_bytes
                           const struct sr_version *version, struct sr_reply *reply,
                           struct sr_err *err)
 {
-    if (!sr_reply_open(reply)) {
+    if (!sr_reply_is_open(reply)) {
         return SR_OK;
     }
     if (sr_response_key_value_size(key, version, true) + reply->buf.size > reply->limit) {
-        sr_reply_give_up(reply);
+        sr_reply_discard(reply);
         return SR_OK;
     }
     return sr_response_key_value(&reply->buf, tag, change->view, key, version, true, err);
@@ -270,7 +270,7 @@ int sr_change_delete_range(struct sr_change *change,
     } else if (!sr_interval_is_empty(&interval)) {
         status = delete_interval(change, &interval, request->prev_kv, reply, err);
     }
-    if (status == SR_OK && sr_reply_open(reply)) {
+    if (status == SR_OK && sr_reply_is_open(reply)) {
         sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(DELETE_RESPONSE_DELETED),
                            change->events - before);
     }

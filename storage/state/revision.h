@@ -19,7 +19,7 @@ struct sr_reply {
     bool too_large;
 };
 
-static inline bool sr_reply_open(const struct sr_reply *reply)
+static inline bool sr_reply_is_open(const struct sr_reply *reply)
 {
     return reply->wanted && !reply->too_large;
 }
@@ -27,7 +27,7 @@ static inline bool sr_reply_open(const struct sr_reply *reply)
 /* Give the answer up if it is too large. Returns whether it can still be written. Ask before each
  * sr_response_end, which cannot write larger lengths. */
 bool sr_reply_fits(struct sr_reply *reply);
-void sr_reply_give_up(struct sr_reply *reply);
+void sr_reply_discard(struct sr_reply *reply);
 
 struct sr_subject_patterns;
 

@@ -29,7 +29,7 @@ static bool join_keys(struct sr_store *store, struct sr_reader *reader,
         subject.epoch = sr_read_u32(reader);
         enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, key);
         has_all = state == SR_SUBJECT_KNOWN || state == SR_SUBJECT_NEW;
-        sr_subject_derive(ret_key, SR_DERIVE_ANSWER, (struct sr_bytes){key, sizeof(key)}, ret_key);
+        sr_subject_derive(ret_key, SR_DERIVE_RESULT, (struct sr_bytes){key, sizeof(key)}, ret_key);
     }
     sr_secret_wipe(key, sizeof(key));
     return has_all;
@@ -58,26 +58,26 @@ static bool lists_hidden(struct sr_store *store, struct sr_reader reader)
 /* Wipes @key. */
 static struct sr_aead *aead_of(uint8_t key[SR_KEY_BYTES], const uint8_t salt[SR_SALT_BYTES])
 {
-    sr_subject_derive(key, SR_DERIVE_ANSWER, (struct sr_bytes){salt, SR_SALT_BYTES}, key);
+    sr_subject_derive(key, SR_DERIVE_RESULT, (struct sr_bytes){salt, SR_SALT_BYTES}, key);
     struct sr_aead *aead = sr_aead_new(key);
     sr_secret_wipe(key, SR_KEY_BYTES);
     return aead;
 }
 
-static int encrypt_result(struct sr_store *store, struct sr_bytes answer, const struct sr_buf *shown,
+static int encrypt_result(struct sr_store *store, struct sr_bytes result, const struct sr_buf *subjects,
                        struct sr_buf *out, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t salt[SR_SALT_BYTES];
     struct sr_subject subject;
-    int status = sr_sha256(answer, salt, err);
+    int status = sr_sha256(result, salt, err);
     if (status != SR_OK) {
         return status;
     }
     sr_buf_append_u8(out, 0);
-    sr_buf_append_u16(out, (uint16_t)(shown->size / sizeof(subject)));
-    for (size_t at = 0; at < shown->size; at += sizeof(subject)) {
-        memcpy(&subject, shown->data + at, sizeof(subject));
+    sr_buf_append_u16(out, (uint16_t)(subjects->size / sizeof(subject)));
+    for (size_t at = 0; at < subjects->size; at += sizeof(subject)) {
+        memcpy(&subject, subjects->data + at, sizeof(subject));
         sr_buf_append(out, subject.id, sizeof(subject.id));
         sr_buf_append_u32(out, subject.epoch);
     }
@@ -86,24 +86,24 @@ static int encrypt_result(struct sr_store *store, struct sr_bytes answer, const 
     sr_subject_derive(key, SR_DERIVE_SALT, (struct sr_bytes){salt, sizeof(salt)}, salt);
     sr_buf_append(out, salt, sizeof(salt));
     struct sr_aead *aead = aead_of(key, salt);
-    status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, answer.data, answer.size,
-                     sr_buf_extend(out, answer.size + SR_AEAD_TAG_BYTES), err);
+    status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, result.data, result.size,
+                     sr_buf_extend(out, result.size + SR_AEAD_TAG_BYTES), err);
     sr_aead_free(aead);
     return status;
 }
 
-int sr_subject_answer_remember(struct sr_store *store, const struct sr_request_name *name,
+int sr_subject_result_store(struct sr_store *store, const struct sr_request_name *name,
                                uint64_t digest, const struct sr_outcome *outcome, bool without_body,
-                               const struct sr_buf *shown, struct sr_err *err)
+                               const struct sr_buf *subjects, struct sr_err *err)
 {
-    struct sr_bytes answer = {outcome->body.data, outcome->body.size};
-    if (shown->size == 0 || answer.size == 0 ||
-        answer.size > (size_t)SR_REMEMBERED_ANSWER_BYTES_MAX) {
+    struct sr_bytes result = {outcome->body.data, outcome->body.size};
+    if (subjects->size == 0 || result.size == 0 ||
+        result.size > (size_t)SR_DEDUP_RESULT_BYTES_MAX) {
         sr_requests_remember(store, name, digest, outcome, without_body);
         return SR_OK;
     }
     struct sr_outcome encrypted = {.error = outcome->error, .revision = outcome->revision};
-    int status = encrypt_result(store, answer, shown, &encrypted.body, err);
+    int status = encrypt_result(store, result, subjects, &encrypted.body, err);
     if (status == SR_OK) {
         sr_requests_remember(store, name, digest, &encrypted, without_body);
     }
@@ -125,7 +125,7 @@ int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome
         struct sr_aead *aead = aead_of(key, body->data + reader.offset);
         sr_buf_consume(body, reader.offset + SR_SALT_BYTES);
         body->size -= SR_AEAD_TAG_BYTES;
-        status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_ANSWER, 0, NULL, 0, body->data, body->size,
+        status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, body->data, body->size,
                            body->data, err);
         sr_aead_free(aead);
     }
@@ -134,6 +134,6 @@ int sr_subject_result_decrypt(struct sr_store *store, struct sr_outcome *outcome
         return status;
     }
     sr_buf_close(body);
-    outcome->error = SR_API_ANSWER_FORGOTTEN;
+    outcome->error = SR_API_RESULT_NOT_STORED;
     return SR_OK;
 }

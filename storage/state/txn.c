@@ -110,13 +110,13 @@ static int check_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
 /* Begin a nested response. Its header will have a revision only. */
 static size_t begin_response(struct run *run, uint8_t kind)
 {
-    return sr_reply_open(run->reply) ? sr_response_begin(&run->reply->buf, SR_RESPONSE_BYTES(kind))
+    return sr_reply_is_open(run->reply) ? sr_response_begin(&run->reply->buf, SR_RESPONSE_BYTES(kind))
                                      : 0;
 }
 
 static void add_header(struct run *run)
 {
-    if (sr_reply_open(run->reply)) {
+    if (sr_reply_is_open(run->reply)) {
         struct sr_buf *buf = &run->reply->buf;
         size_t header = sr_response_begin(buf, SR_RESPONSE_BYTES(RESPONSE_HEADER));
         sr_response_number(buf, SR_RESPONSE_NUMBER(HEADER_REVISION),
@@ -135,7 +135,7 @@ static void end_response(struct run *run, size_t content)
 static int execute_range(struct run *run, const Etcdserverpb__RangeRequest *request,
                          struct sr_err *err)
 {
-    if (!sr_reply_open(run->reply)) {
+    if (!sr_reply_is_open(run->reply)) {
         return SR_OK;
     }
     int64_t revision = request->revision > 0 ? request->revision : run->change->read_revision;
@@ -145,7 +145,7 @@ static int execute_range(struct run *run, const Etcdserverpb__RangeRequest *requ
     int status = sr_range_step(range, run->change->view, SIZE_MAX, &error, err);
     if (status == SR_INVALID) {
         sr_check(error == SR_API_RESPONSE_TOO_LARGE); /* everything else was checked before */
-        sr_reply_give_up(run->reply);
+        sr_reply_discard(run->reply);
         status = SR_OK;
     }
     sr_range_free(range);
@@ -163,12 +163,12 @@ static int execute_change(struct run *run, const Etcdserverpb__RequestOp *op, st
                      ? sr_change_put(run->change, op->request_put, &aside, err)
                      : sr_change_delete_range(run->change, op->request_delete_range, &aside, err);
     if (aside.too_large) {
-        sr_reply_give_up(run->reply);
+        sr_reply_discard(run->reply);
     }
     if (status == SR_OK) {
         add_header(run);
     }
-    if (status == SR_OK && sr_reply_open(run->reply)) {
+    if (status == SR_OK && sr_reply_is_open(run->reply)) {
         sr_buf_append(&run->reply->buf, aside.buf.data, aside.buf.size);
     }
     sr_buf_close(&aside.buf);
@@ -198,7 +198,7 @@ static int execute_op(struct run *run, const Etcdserverpb__RequestOp *op, struct
     default:
         sr_check(op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN);
         content = begin_response(run, OP_TXN);
-        if (sr_reply_open(run->reply)) { /* the header exists but is empty */
+        if (sr_reply_is_open(run->reply)) { /* the header exists but is empty */
             sr_response_end(&run->reply->buf,
                             sr_response_begin(&run->reply->buf, SR_RESPONSE_BYTES(TXN_HEADER)));
         }
@@ -215,7 +215,7 @@ static int execute(struct run *run, const Etcdserverpb__TxnRequest *txn, struct 
 {
     bool succeeded = sr_txn_path_next(&run->path);
     struct sr_txn_branch branch = sr_txn_branch_of(txn, succeeded);
-    if (sr_reply_open(run->reply)) {
+    if (sr_reply_is_open(run->reply)) {
         sr_response_number(&run->reply->buf, SR_RESPONSE_NUMBER(TXN_SUCCEEDED), succeeded);
     }
     for (size_t i = 0; i < branch.count; i++) {

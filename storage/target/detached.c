@@ -276,12 +276,12 @@ static void detached_close(struct sr_target *target)
         return;
     }
     pthread_mutex_lock(&worker->mutex);
-    bool answers = worker->state == IDLE;
+    bool is_idle = worker->state == IDLE;
     worker->closed = true;
     atomic_store(&worker->inner->cancelled, true);
     pthread_cond_broadcast(&worker->changed);
     pthread_mutex_unlock(&worker->mutex);
-    sr_check((answers ? pthread_join(detached->thread, NULL) : pthread_detach(detached->thread)) ==
+    sr_check((is_idle ? pthread_join(detached->thread, NULL) : pthread_detach(detached->thread)) ==
              0);
     sr_free(detached);
 }

@@ -107,19 +107,19 @@ static int on_seek(void *arg, curl_off_t offset, int origin)
 static size_t on_body(char *data, size_t one, size_t size, void *arg)
 {
     struct sr_http_exchange *exchange = arg;
-    struct sr_http_answer *answer = &exchange->answer;
+    struct sr_http_response *response = &exchange->response;
     size *= one;
     exchange->received_bytes += size;
     atomic_fetch_add_explicit(exchange->moved_bytes, size, memory_order_relaxed);
-    if (exchange->take != NULL && answer->status >= 200 && answer->status < 300) {
-        exchange->take_status = exchange->take(exchange->take_arg, answer, data, size);
+    if (exchange->take != NULL && response->status >= 200 && response->status < 300) {
+        exchange->take_status = exchange->take(exchange->take_arg, response, data, size);
         return exchange->take_status == SR_OK ? size : 0;
     }
-    if (size > SR_HTTP_ANSWER_BYTES_MAX - answer->body.size) {
-        exchange->answer_too_large = true;
+    if (size > SR_HTTP_RESPONSE_BYTES_MAX - response->body.size) {
+        exchange->response_too_large = true;
         return 0;
     }
-    sr_buf_append(&answer->body, data, size);
+    sr_buf_append(&response->body, data, size);
     return size;
 }
 
@@ -215,7 +215,7 @@ static bool set_signature(CURL *curl, struct sr_http *http, struct sr_http_excha
 
 static void clear(struct sr_http_exchange *exchange)
 {
-    sr_http_answer_clear(&exchange->answer);
+    sr_http_response_clear(&exchange->response);
     exchange->done = false;
     exchange->take_status = SR_OK;
     exchange->result = CURLE_OK;
@@ -223,7 +223,7 @@ static void clear(struct sr_http_exchange *exchange)
     exchange->sent_bytes = 0;
     exchange->received_bytes = 0;
     exchange->body_offset = 0;
-    exchange->answer_too_large = false;
+    exchange->response_too_large = false;
     exchange->impatience = NULL;
 }
 
@@ -302,7 +302,7 @@ void sr_http_close(struct sr_http *http, struct sr_http_exchange *exchange)
     if (exchange->curl != NULL) {
         detach(http, exchange);
     }
-    sr_buf_close(&exchange->answer.body);
+    sr_buf_close(&exchange->response.body);
 }
 
 void sr_http_wake(struct sr_http *http)

@@ -19,7 +19,7 @@
 #include "storage/target/target.h"
 
 /* The largest answer that is kept in memory: a list of 1,000 objects, or an error. */
-#define SR_HTTP_ANSWER_BYTES_MAX ((size_t)8 * 1024 * 1024)
+#define SR_HTTP_RESPONSE_BYTES_MAX ((size_t)8 * 1024 * 1024)
 #define SR_HTTP_VALUE_MAX        256
 
 enum sr_http_method { SR_HTTP_GET, SR_HTTP_HEAD, SR_HTTP_PUT, SR_HTTP_POST, SR_HTTP_DELETE };
@@ -36,7 +36,7 @@ struct sr_http_options {
 };
 
 /* The parts of an answer that we use; "" and 0 when they were missing. */
-struct sr_http_answer {
+struct sr_http_response {
     long status; /* 0: none came */
     bool has_length;
     uint64_t length; /* Content-Length */
@@ -66,7 +66,7 @@ struct sr_http_exchange {
     bool assembles;            /* the answer may take minutes (patience.h) */
     /* Receives the body of a successful answer piece by piece; NULL: it goes into answer.body. Any
      * result but SR_OK ends the exchange and is stored in take_status. */
-    int (*take)(void *arg, const struct sr_http_answer *answer, const void *data, size_t size);
+    int (*take)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
     void *take_arg;
     atomic_ullong *moved_bytes; /* rises with what is sent and received */
 
@@ -75,7 +75,7 @@ struct sr_http_exchange {
     int take_status;
     CURLcode result;
     char reason[CURL_ERROR_SIZE]; /* libcurl's sentence when result is not CURLE_OK */
-    struct sr_http_answer answer;
+    struct sr_http_response response;
     uint64_t sent_bytes;
     uint64_t received_bytes;
 
@@ -85,7 +85,7 @@ struct sr_http_exchange {
     const atomic_bool *cancelled;
     struct sr_patience patience;
     const char *impatience; /* why we stopped waiting; NULL: we did not */
-    bool answer_too_large;
+    bool response_too_large;
 };
 
 struct sr_http;

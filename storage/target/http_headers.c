@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the status line and the headers of an answer into struct sr_http_answer. The server may
+ * Reads the status line and the headers of an answer into struct sr_http_response. The server may
  * send anything, so each value is cut to the size of its field.
  */
 #include "storage/target/http_headers.h"
@@ -80,49 +80,49 @@ static void clean_region(char *region)
     }
 }
 
-static void take_value(struct sr_http_answer *answer, const char *line, size_t size)
+static void take_value(struct sr_http_response *response, const char *line, size_t size)
 {
     char value[SR_HTTP_VALUE_MAX];
     const char *text = value;
     uint64_t begin = 0, number = 0;
-    if (take_header(line, size, "etag", answer->etag, sizeof(answer->etag)) ||
-        take_header(line, size, "x-amz-version-id", answer->version, sizeof(answer->version))) {
+    if (take_header(line, size, "etag", response->etag, sizeof(response->etag)) ||
+        take_header(line, size, "x-amz-version-id", response->version, sizeof(response->version))) {
         return;
     }
-    if (take_header(line, size, "x-amz-bucket-region", answer->region, sizeof(answer->region))) {
-        clean_region(answer->region);
+    if (take_header(line, size, "x-amz-bucket-region", response->region, sizeof(response->region))) {
+        clean_region(response->region);
         return;
     }
     if (take_header(line, size, "content-length", value, sizeof(value))) {
-        answer->has_length = take_number(&text, &answer->length);
+        response->has_length = take_number(&text, &response->length);
     } else if (take_header(line, size, "content-range", value, sizeof(value))) {
         if (take_range(value, &begin, &number)) {
-            answer->range_begin = begin;
-            answer->range_total = number;
+            response->range_begin = begin;
+            response->range_total = number;
         }
     } else if (take_header(line, size, "retry-after", value, sizeof(value))) {
         /* A date: our own patience will do. */
         bool is_number = take_number(&text, &number) && number <= UINT_MAX;
-        answer->retry_after_s = is_number ? (unsigned)number : 0;
+        response->retry_after_s = is_number ? (unsigned)number : 0;
     } else if (take_header(line, size, "date", value, sizeof(value))) {
-        answer->date_ms = time_of(value);
+        response->date_ms = time_of(value);
     } else if (take_header(line, size, "last-modified", value, sizeof(value))) {
-        answer->modified_ms = time_of(value);
+        response->modified_ms = time_of(value);
     } else if (take_header(line, size, "x-amz-object-lock-retain-until-date", value,
                            sizeof(value))) {
-        answer->retain_until_ms = time_of(value);
+        response->retain_until_ms = time_of(value);
     } else if (take_header(line, size, "x-amz-object-lock-legal-hold", value, sizeof(value))) {
-        answer->object_lock_held = strcasecmp(value, "ON") == 0;
+        response->object_lock_held = strcasecmp(value, "ON") == 0;
     }
 }
 
 /* A new status line begins a new answer; the one before was 100 Continue. */
-void sr_http_answer_clear(struct sr_http_answer *answer)
+void sr_http_response_clear(struct sr_http_response *response)
 {
-    struct sr_buf body = answer->body;
+    struct sr_buf body = response->body;
     sr_buf_clear(&body);
-    memset(answer, 0, sizeof(*answer));
-    answer->body = body;
+    memset(response, 0, sizeof(*response));
+    response->body = body;
 }
 
 /* "HTTP/1.1 200 OK"; @line does not end with a 0. 0: that is none. */
@@ -144,13 +144,13 @@ size_t sr_http_on_header(char *line, size_t one, size_t size, void *arg)
     struct sr_http_exchange *exchange = arg;
     size *= one;
     if (size >= 5 && strncmp(line, "HTTP/", 5) == 0) {
-        sr_http_answer_clear(&exchange->answer);
-        exchange->answer.status = status_of(line, size);
-        if (exchange->answer.status == 0) {
+        sr_http_response_clear(&exchange->response);
+        exchange->response.status = status_of(line, size);
+        if (exchange->response.status == 0) {
             return 0;
         }
     } else {
-        take_value(&exchange->answer, line, size);
+        take_value(&exchange->response, line, size);
     }
     return size;
 }

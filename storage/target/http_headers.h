@@ -8,7 +8,7 @@
 #include "storage/target/http.h"
 
 /* Forget what the headers have said. */
-void sr_http_answer_clear(struct sr_http_answer *answer);
+void sr_http_response_clear(struct sr_http_response *response);
 /* libcurl's header function: take one @line. @arg: the exchange. */
 size_t sr_http_on_header(char *line, size_t one, size_t size, void *arg);
 

@@ -106,7 +106,7 @@ static struct sr_verdict by_number(long http_status)
     }
 }
 
-struct sr_verdict sr_retry_answer(long http_status, const char *code)
+struct sr_verdict sr_retry_response(long http_status, const char *code)
 {
     if (http_status >= 200 && http_status < 300 && code[0] == 0) {
         return (struct sr_verdict){.status = SR_OK};

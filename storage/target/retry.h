@@ -22,7 +22,7 @@ struct sr_verdict {
 /* Judge an exchange without an answer, or with an incomplete one. */
 struct sr_verdict sr_retry_transport(CURLcode result);
 /* Judge an answer. @code is S3's error code ("SlowDown"), "" when there was none. */
-struct sr_verdict sr_retry_answer(long http_status, const char *code);
+struct sr_verdict sr_retry_response(long http_status, const char *code);
 
 /* How long to wait before attempt @attempt (from 2). If the server sent @retry_after_s, it is that
  * (at most 60 s) and a little more. Otherwise it is 200 ms, doubled each time up to 20 s; @random

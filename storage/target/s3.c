@@ -262,7 +262,7 @@ static int ask_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call
                                     .address = sr_s3_address(s3, NULL, query)};
     int status = sr_s3_request_run(s3, &request, err);
     if (status == SR_OK) {
-        status = sr_s3_xml_read(sr_s3_answer(&request), call, arg, err);
+        status = sr_s3_xml_read(sr_s3_response_body(&request), call, arg, err);
     }
     sr_s3_request_close(&request);
     return status;
@@ -297,10 +297,10 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     char region[64];
     bool locks = false;
     int status = sr_s3_request_run(s3, &request, err);
-    long answer_status = request.exchange.answer.status;
-    snprintf(region, sizeof(region), "%s", request.exchange.answer.region);
+    long http_status = request.exchange.response.status;
+    snprintf(region, sizeof(region), "%s", request.exchange.response.region);
     sr_s3_request_close(&request);
-    if (answer_status == 404) {
+    if (http_status == 404) {
         return sr_err_set(err, SR_NOT_FOUND, "there is no such bucket");
     }
     if (status == SR_OK && s3->has_residency) {

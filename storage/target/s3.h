@@ -76,7 +76,7 @@ struct sr_s3_request {
     uint64_t bytes_per_second; /* of its body, or of the answer's */
     /* Called before each attempt, to add headers with sr_s3_header. NULL: none. */
     void (*prepare)(struct sr_s3_request *request);
-    int (*take)(void *arg, const struct sr_http_answer *answer, const void *data, size_t size);
+    int (*take)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
     void *arg; /* of both */
 
     /* ---- Filled in ---- */
@@ -116,10 +116,10 @@ void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *erro
 /* @head was refused, and an answer to HEAD has no body with a reason. Send a similar request whose
  * answer has one. */
 void sr_s3_ask_why(struct sr_s3_request *head);
-static inline struct sr_bytes sr_s3_answer(const struct sr_s3_request *request)
+static inline struct sr_bytes sr_s3_response_body(const struct sr_s3_request *request)
 {
-    return (struct sr_bytes){request->exchange.answer.body.data,
-                             request->exchange.answer.body.size};
+    return (struct sr_bytes){request->exchange.response.body.data,
+                             request->exchange.response.body.size};
 }
 
 /* ---- The parts of the target ---- */

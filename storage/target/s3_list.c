@@ -138,11 +138,11 @@ static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, 
     int status = sr_s3_request_run(s3, &request, err);
     if (status == SR_NOT_FOUND) {
         struct sr_s3_error error;
-        sr_s3_xml_error(sr_s3_answer(&request), &error);
+        sr_s3_xml_error(sr_s3_response_body(&request), &error);
         page->is_no_such_upload = strcmp(error.code, "NoSuchUpload") == 0;
     }
     if (status == SR_OK) {
-        status = sr_s3_xml_read(sr_s3_answer(&request), on_element, page, err);
+        status = sr_s3_xml_read(sr_s3_response_body(&request), on_element, page, err);
     }
     if (status == SR_OK && page->truncated && page->next_key[0] == 0) {
         status = sr_err_set(err, SR_FORMAT, "a list that does not say how it goes on");
@@ -226,7 +226,7 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
                                     .address = sr_s3_address(s3, name, (const char *)query.data)};
     sr_buf_close(&query);
     int status = sr_s3_request_run(s3, &request, err);
-    if (status == SR_FORMAT && request.exchange.answer.status == 400) {
+    if (status == SR_FORMAT && request.exchange.response.status == 400) {
         status = sr_err_set(err, SR_REFUSED, "%s", request.err.text); /* MinIO: it is locked */
     }
     sr_s3_request_close(&request);

@@ -47,18 +47,18 @@ static void prepare_download(struct sr_s3_request *request)
 }
 
 /* With the first piece of an answer, check that it is what we asked for. */
-static int check_answer(struct download *download, const struct sr_http_answer *answer)
+static int check_response(struct download *download, const struct sr_http_response *response)
 {
     struct sr_err *err = &download->request.err;
-    bool ranged = answer->status == 206;
-    if (download->next != 0 && (!ranged || answer->range_begin != download->next)) {
+    bool ranged = response->status == 206;
+    if (download->next != 0 && (!ranged || response->range_begin != download->next)) {
         return sr_err_set(err, SR_FORMAT, "the server does not know ranges");
     }
-    if (download->etag[0] != 0 && strcmp(download->etag, answer->etag) != 0) {
+    if (download->etag[0] != 0 && strcmp(download->etag, response->etag) != 0) {
         return sr_err_set(err, SR_CORRUPT, "it was replaced while it was read");
     }
-    uint64_t total = ranged ? answer->range_total : answer->length;
-    if (!ranged && !answer->has_length) {
+    uint64_t total = ranged ? response->range_total : response->length;
+    if (!ranged && !response->has_length) {
         return sr_err_set(err, SR_FORMAT, "the server does not say how much comes");
     }
     if (!download->to_end && download->end > total) {
@@ -67,16 +67,16 @@ static int check_answer(struct download *download, const struct sr_http_answer *
     if (download->to_end) {
         download->end = total;
     }
-    snprintf(download->etag, sizeof(download->etag), "%s", answer->etag);
+    snprintf(download->etag, sizeof(download->etag), "%s", response->etag);
     return SR_OK;
 }
 
-static int on_download(void *arg, const struct sr_http_answer *answer, const void *data,
+static int on_download(void *arg, const struct sr_http_response *response, const void *data,
                        size_t size)
 {
     struct download *download = arg;
     bool first = download->request.exchange.received_bytes == size;
-    int status = first ? check_answer(download, answer) : SR_OK;
+    int status = first ? check_response(download, response) : SR_OK;
     if (status == SR_OK && size > download->end - download->next) {
         status = sr_err_set(&download->request.err, SR_FORMAT, "more comes than was asked for");
     }
@@ -111,7 +111,7 @@ int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint6
         status = sr_err_set(err, SR_CORRUPT, "it was replaced while it was read");
     } else if (status == SR_OK && download->next < download->end) {
         status = sr_err_set(err, SR_FORMAT, "less comes than was asked for");
-    } else if (status == SR_INVALID && download->request.exchange.answer.status == 416) {
+    } else if (status == SR_INVALID && download->request.exchange.response.status == 416) {
         status =
             sr_err_set(err, SR_INVALID, "its end is before byte %llu", (unsigned long long)offset);
     }
@@ -128,19 +128,19 @@ static int head(struct sr_s3 *s3, const char *name, struct sr_target_object *ret
 {
     struct sr_s3_request request = {.method = SR_HTTP_HEAD, .address = sr_s3_address(s3, name, "")};
     int status = sr_s3_request_run(s3, &request, err);
-    const struct sr_http_answer *answer = &request.exchange.answer;
-    if (status == SR_OK && !answer->has_length) {
+    const struct sr_http_response *response = &request.exchange.response;
+    if (status == SR_OK && !response->has_length) {
         status = sr_err_set(err, SR_FORMAT, "the server does not say how large it is");
     }
     if (status == SR_OK) {
         memset(ret, 0, sizeof(*ret));
         snprintf(ret->name, sizeof(ret->name), "%s", name);
-        ret->size = answer->length;
-        ret->modified_ms = answer->modified_ms;
-        ret->retain_until_ms = answer->object_lock_held ? UINT64_MAX : answer->retain_until_ms;
+        ret->size = response->length;
+        ret->modified_ms = response->modified_ms;
+        ret->retain_until_ms = response->object_lock_held ? UINT64_MAX : response->retain_until_ms;
         if (ret_version != NULL) {
             snprintf(ret_version, SR_HTTP_VALUE_MAX, "%s",
-                     strcmp(answer->version, "null") == 0 ? "" : answer->version);
+                     strcmp(response->version, "null") == 0 ? "" : response->version);
         }
     }
     sr_s3_request_close(&request);
@@ -163,7 +163,7 @@ static int remove_plainly(struct sr_s3 *s3, const char *name, struct sr_err *err
                                     .address = sr_s3_address(s3, name, "")};
     size_t count = 0;
     int status = sr_s3_request_run(s3, &request, err);
-    bool is_hidden = status == SR_OK && request.exchange.answer.version[0] != 0;
+    bool is_hidden = status == SR_OK && request.exchange.response.version[0] != 0;
     sr_s3_request_close(&request);
     return is_hidden ? sr_s3_remove_versions(s3, name, &count, err) : status;
 }
@@ -227,9 +227,9 @@ bool sr_s3_is_unversioned(struct sr_s3 *s3)
     struct versioning found = {0};
     struct sr_err err = {0};
     bool is = sr_s3_request_run(s3, &request, &err) == SR_OK
-                  ? sr_s3_xml_read(sr_s3_answer(&request), on_versioning, &found, &err) == SR_OK &&
+                  ? sr_s3_xml_read(sr_s3_response_body(&request), on_versioning, &found, &err) == SR_OK &&
                         found.is_configuration && !found.has_status
-                  : request.exchange.answer.status == 501;
+                  : request.exchange.response.status == 501;
     sr_s3_request_close(&request);
     return is;
 }

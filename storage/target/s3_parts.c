@@ -27,7 +27,7 @@ static bool is_etag(const char *etag)
 static int keep(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_err *err)
 {
     struct sr_s3_sent *sent = &put->sent[part->number - 1];
-    const char *etag = part->request.exchange.answer.etag;
+    const char *etag = part->request.exchange.response.etag;
     if (!is_etag(etag)) {
         return sr_err_set(err, SR_FORMAT, "part %u came without an etag", part->number);
     }

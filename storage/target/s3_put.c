@@ -82,8 +82,8 @@ static int run_making(struct sr_s3_put *put, struct sr_s3_request *request, stru
     struct sr_s3 *s3 = put->s3;
     struct sr_err why = {0};
     int status = sr_s3_request_run(s3, request, &why);
-    long answer = request->exchange.answer.status;
-    bool may_be_acl = (answer == 400 || answer == 403 || answer == 501) &&
+    long http_status = request->exchange.response.status;
+    bool may_be_acl = (http_status == 400 || http_status == 403 || http_status == 501) &&
                       request->verdict.advice == NULL && s3->acl == NULL && !s3->acl_refused;
     if (status != SR_OK && may_be_acl) {
         s3->acl_refused = true;
@@ -135,7 +135,7 @@ static int begin_upload(struct sr_s3_put *put, struct sr_err *err)
                                     .arg = put};
     int status = run_making(put, &request, err);
     if (status == SR_OK) {
-        status = sr_s3_xml_read(sr_s3_answer(&request), on_initiated, put, err);
+        status = sr_s3_xml_read(sr_s3_response_body(&request), on_initiated, put, err);
     }
     if (status == SR_OK && put->upload[0] == 0) {
         status = sr_err_set(err, SR_FORMAT, "an upload without an id");

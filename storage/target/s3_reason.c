@@ -29,7 +29,7 @@ void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *erro
 {
     const struct sr_http_exchange *exchange = &request->exchange;
     const struct sr_verdict *verdict = &request->verdict;
-    const char *region = error->region[0] != 0 ? error->region : exchange->answer.region;
+    const char *region = error->region[0] != 0 ? error->region : exchange->response.region;
     char tries[32] = "";
     char clock[CLOCK_TEXT_MAX] = "";
     if (request->attempt > 1) {
@@ -44,10 +44,10 @@ void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *erro
         return;
     }
     if (verdict->status == SR_REFUSED) {
-        compare_clocks(exchange->answer.date_ms, clock);
+        compare_clocks(exchange->response.date_ms, clock);
     }
     sr_err_set(&request->err, verdict->status, "the server answers %ld%s%s%s%s%s%s%s%s",
-               exchange->answer.status, error->code[0] != 0 ? " " : "", error->code, tries,
+               exchange->response.status, error->code[0] != 0 ? " " : "", error->code, tries,
                verdict->advice != NULL ? "; " : "", verdict->advice != NULL ? verdict->advice : "",
                region[0] != 0 && verdict->status == SR_REFUSED ? "; its region is " : "",
                verdict->status == SR_REFUSED ? region : "", clock);
@@ -60,11 +60,11 @@ static void add_range(struct sr_s3_request *request)
     sr_s3_header(request, "range", "bytes=0-0");
 }
 
-static int want_nothing(void *arg, const struct sr_http_answer *answer, const void *data,
+static int want_nothing(void *arg, const struct sr_http_response *response, const void *data,
                         size_t size)
 {
     (void)arg;
-    (void)answer;
+    (void)response;
     (void)data;
     (void)size;
     return SR_CLOSED;

@@ -221,17 +221,17 @@ static struct sr_verdict judge_response(struct sr_s3_request *request, struct sr
 {
     const struct sr_http_exchange *exchange = &request->exchange;
     memset(error, 0, sizeof(*error));
-    if (exchange->answer_too_large) {
+    if (exchange->response_too_large) {
         return (struct sr_verdict){.status = SR_FORMAT, .advice = "the answer is too large"};
     }
     if (exchange->result != CURLE_OK) {
         return sr_retry_transport(exchange->result);
     }
-    sr_s3_xml_error(sr_s3_answer(request), error);
-    struct sr_verdict verdict = sr_retry_answer(exchange->answer.status, error->code);
+    sr_s3_xml_error(sr_s3_response_body(request), error);
+    struct sr_verdict verdict = sr_retry_response(exchange->response.status, error->code);
     /* An answer to HEAD has no body that could say what is wrong with the credentials. */
     if (request->method == SR_HTTP_HEAD &&
-        (exchange->answer.status == 400 || exchange->answer.status == 403)) {
+        (exchange->response.status == 400 || exchange->response.status == 403)) {
         verdict = (struct sr_verdict){.status = SR_REFUSED, .retry = true, .credentials = true};
     }
     return verdict;
@@ -253,7 +253,7 @@ static bool put_off(struct sr_s3_request *request)
         random = 0; /* then without a spread */
     }
     uint64_t wait_ms =
-        sr_retry_wait_ms(request->attempt + 1, request->exchange.answer.retry_after_s, random);
+        sr_retry_wait_ms(request->attempt + 1, request->exchange.response.retry_after_s, random);
     request->again_ns =
         sr_clock_monotonic_ns() + (request->verdict.credentials ? 0 : wait_ms * MS_NS);
     request->state = SR_S3_WAITING;
@@ -308,7 +308,7 @@ int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr
         wait_ms = sr_s3_request_step(request);
     }
     if (request->method == SR_HTTP_HEAD && request->status == SR_REFUSED &&
-        request->exchange.answer.status >= 400) {
+        request->exchange.response.status >= 400) {
         sr_s3_ask_why(request);
     }
     if (request->status != SR_OK && err != NULL) {

@@ -163,7 +163,7 @@ def test_a_write_with_a_senseless_answer_is_not_said_to_have_failed(liar, garbag
     liar.spoil = lambda method, answer: garbage if ".KV/" in method else [answer]
     with Client(**liar.config) as client:
         client.get("k", expect="PROTOCOL")
-        assert client.put("k", expect=None).code in ("OUTCOME_UNKNOWN", "ANSWER_LOST")
+        assert client.put("k", expect=None).code in ("OUTCOME_UNKNOWN", "RESPONSE_LOST")
 
 
 def test_spoilt_answers_neither_crash_nor_hang(liar):

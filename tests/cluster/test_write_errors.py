@@ -19,6 +19,6 @@ def test_the_table_has_every_error():
     for name, code, parts in errors:
         if name != "NONE":
             expected = ("unknown" if name in UNKNOWN else
-                        "yes" if name == "ANSWER_FORGOTTEN" else "no")
+                        "yes" if name == "RESULT_NOT_STORED" else "no")
             told = did_it_happen(code, "".join(re.findall(r'"([^"]*)"', parts)))
             assert told == expected, name

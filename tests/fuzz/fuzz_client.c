@@ -86,7 +86,7 @@ static bool answer(struct strongroom *client, struct sr_bytes message)
         return false;
     }
     struct call *call = call_of(client->delayed.next);
-    sr_buf_clear(&call->answer);
+    sr_buf_clear(&call->response_buf);
     sr_buf_append_u8(call->input, 0);
     sr_buf_append_u32(call->input, (uint32_t)message.size);
     sr_buf_append(call->input, message.data, message.size);

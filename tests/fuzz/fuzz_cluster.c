@@ -169,7 +169,7 @@ static void apply(struct run *run, const Strongroom__ClusterChange *change)
         check_next(before, run->record, change);
     }
     if (error == SR_API_NONE) {
-        sr_cluster_answer(before, run->record, change, &body);
+        sr_cluster_pack_response(before, run->record, change, &body);
     }
     if (before != run->record) {
         strongroom__cluster_record__free_unpacked(before, NULL);
@@ -245,11 +245,11 @@ static void welcome(const Strongroom__ClusterRecord *record, uint64_t member)
     sr_buf_close(&packed);
 }
 
-static struct sr_join_asker asker_of(const Strongroom__JoinRequest *request, uint8_t key,
+static struct sr_join_client asker_of(const Strongroom__JoinRequest *request, uint8_t key,
                                      bool has_name)
 {
     uint8_t keys[SR_TOKEN_KEY_BYTES] = {key};
-    struct sr_join_asker asker = {.has_name = has_name};
+    struct sr_join_client asker = {.has_name = has_name};
     sr_token_claim(keys, (const char *)request->token.data, request->token.len, asker.claim);
     return asker;
 }
@@ -258,8 +258,8 @@ static struct sr_join_asker asker_of(const Strongroom__JoinRequest *request, uin
 static void join(struct run *run, const Strongroom__JoinRequest *request, bool has_name)
 {
     struct sr_err err = {0};
-    struct sr_join_asker asker = asker_of(request, 1, has_name);
-    struct sr_join_asker other = asker_of(request, 2, has_name);
+    struct sr_join_client asker = asker_of(request, 1, has_name);
+    struct sr_join_client other = asker_of(request, 2, has_name);
     size_t at = sr_join_match(run->record, request, &asker, &err);
     sr_check(at <= run->record->n_members && (at < run->record->n_members || err.text[0] != 0));
     if (at == run->record->n_members || run->record->epoch == 0) {

@@ -67,7 +67,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
 {
     struct member *member = member_of(consensus);
     if (is_answered_locally(member, read)) {
-        sr_origins_answer_read(&member->api.origins, read, SR_API_NONE);
+        sr_origins_complete_read(&member->api.origins, read, SR_API_NONE);
         return true;
     }
     sr_mailbox_post_always(&member->api.reads, &read->mail);

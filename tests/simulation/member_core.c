@@ -52,7 +52,7 @@ static void env_answer(void *arg, uint64_t origin, uint64_t sequence, enum sr_ap
                        uint64_t index)
 {
     struct member *member = arg;
-    sr_origins_answer(&member->api.origins, origin, sequence, error, index);
+    sr_origins_post_result(&member->api.origins, origin, sequence, error, index);
 }
 
 static void env_proposal_done(void *arg, struct sr_proposal *proposal)
@@ -70,7 +70,7 @@ static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error err
                       member->at + 1, (unsigned long long)read->index,
                       (unsigned long long)sr_store_applied_index(member->store));
     }
-    sr_origins_answer_read(&member->api.origins, read, error);
+    sr_origins_complete_read(&member->api.origins, read, error);
 }
 
 bool member_core_start(struct member *member, const struct sr_raftlog_state *state,
@@ -99,7 +99,7 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
                 .random = env_random,
                 .send = network_send,
                 .is_up = network_is_up,
-                .answer = env_answer,
+                .post_result = env_answer,
                 .proposal_done = env_proposal_done,
                 .read_done = env_read_done,
                 .fail = member_fail,

@@ -102,7 +102,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     check_outcome(member, outcome);
     struct sr_mailbox *mailbox = sr_origins_find(&member->api.origins, outcome->origin);
     if (mailbox != NULL) {
-        struct sr_answer *answer = sr_zalloc(sizeof(*answer));
+        struct sr_result *answer = sr_zalloc(sizeof(*answer));
         answer->sequence = outcome->sequence;
         answer->error = outcome->error;
         answer->revision = outcome->revision;

@@ -40,7 +40,7 @@ void sr_core_proposal_refuse(struct sr_core *core, struct sr_proposal *proposal,
                              enum sr_api_error error)
 {
     sr_count(&core->metrics->proposals_failed, 1);
-    core->env.answer(core->env.arg, proposal->origin, proposal->sequence, error, 0);
+    core->env.post_result(core->env.arg, proposal->origin, proposal->sequence, error, 0);
     sr_core_proposal_done(core, proposal);
 }
 

@@ -29,7 +29,7 @@ static uint64_t reach(const struct sr_core_peer *peer, uint64_t commit)
     return commit < last ? commit : last;
 }
 
-bool sr_core_commits_sent(const struct sr_core *core, struct sr_core_peer *peer,
+bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer *peer,
                           const struct raft_append_entries *append)
 {
     if (append->n_entries == 0 && !core->ticking && peer->told_term == append->term) {
@@ -40,7 +40,7 @@ bool sr_core_commits_sent(const struct sr_core *core, struct sr_core_peer *peer,
     return true;
 }
 
-bool sr_core_commits_answered(const struct sr_core *core, struct sr_core_peer *peer,
+bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_peer *peer,
                               const struct raft_append_entries_result *result)
 {
     if (result->rejected != 0) {

@@ -95,10 +95,10 @@ static uint64_t draw_number(struct sr_core *core)
 static void free_core(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
-        sr_core_questions_close(&core->peers[i].leases_asked);
-        sr_core_questions_close(&core->peers[i].leases_waiting);
+        sr_core_lease_queries_close(&core->peers[i].leases_in_flight);
+        sr_core_lease_queries_close(&core->peers[i].leases_waiting);
     }
-    sr_core_questions_close(&core->reads.questions);
+    sr_core_lease_queries_close(&core->reads.lease_queries);
     sr_core_boot_close(core);
     sr_core_applies_close(core);
     sr_core_changes_close(core);
@@ -199,16 +199,16 @@ static void receive(struct sr_core *core, struct sr_core_peer *peer, const struc
         sr_core_forward_replied(core, peer, envelope->forward_reply);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX:
-        sr_core_reads_ask(core, peer, envelope->read_index);
+        sr_core_reads_handle_request(core, peer, envelope->read_index);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_READ_INDEX_REPLY:
-        sr_core_reads_told(core, peer, envelope->read_index_reply);
+        sr_core_reads_handle_reply(core, peer, envelope->read_index_reply);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE:
-        sr_core_reads_probed(core, peer, envelope->term_probe);
+        sr_core_reads_handle_probe(core, peer, envelope->term_probe);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE_REPLY:
-        sr_core_reads_confirmed(core, peer, envelope->term_probe_reply);
+        sr_core_reads_handle_probe_reply(core, peer, envelope->term_probe_reply);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_PROGRESS:
         sr_core_progress_told(core, peer, envelope->progress);

@@ -105,7 +105,7 @@ struct sr_core_env {
      * each second until this node has started from one. Must be cheap. */
     void (*snapshot_needed)(void *arg, uint64_t member);
     /* ---- who asked; those of reads get read_done only ---- */
-    void (*answer)(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
+    void (*post_result)(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
                    uint64_t index);
     /* The core needs these no more: free them. */
     void (*proposal_done)(void *arg, struct sr_proposal *proposal);

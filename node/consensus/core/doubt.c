@@ -93,11 +93,11 @@ void sr_core_doubt_begin(struct sr_core *core, struct sr_core_peer *peer, uint64
 
 void sr_core_doubt_tick(struct sr_core *core)
 {
-    Strongroom__TermProbe question = STRONGROOM__TERM_PROBE__INIT;
+    Strongroom__TermProbe probe = STRONGROOM__TERM_PROBE__INIT;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    question.entry = core->doubt.index;
+    probe.entry = core->doubt.index;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
-    envelope.term_probe = &question;
+    envelope.term_probe = &probe;
     for (size_t i = 0; i < core->peer_count && core->doubt.index != 0; i++) {
         if (core->peers[i].said_term == 0) {
             sr_core_send(core, &core->peers[i], &envelope, NULL, 0);

@@ -25,7 +25,7 @@ void sr_gather_came(struct sr_gather *gather, size_t count, size_t bytes, uint64
     }
     gather->waiting += count;
     gather->waiting_bytes += bytes;
-    gather->expected = now_ns - gather->answered_ns < GONE_NS ? less(gather->expected, count) : 0;
+    gather->expected = now_ns - gather->committed_ns < GONE_NS ? less(gather->expected, count) : 0;
 }
 
 void sr_gather_left(struct sr_gather *gather)
@@ -39,7 +39,7 @@ void sr_gather_committed(struct sr_gather *gather, size_t count, uint64_t now_ns
 {
     gather->under_way = less(gather->under_way, count);
     gather->expected += count;
-    gather->answered_ns = now_ns;
+    gather->committed_ns = now_ns;
 }
 
 size_t sr_gather_missing(const struct sr_gather *gather, uint64_t now_ns)

@@ -15,7 +15,7 @@
 struct sr_gather {
     uint64_t delay_ns; /* the longest wait; 0: nobody waits */
     uint64_t until_ns;
-    uint64_t answered_ns;
+    uint64_t committed_ns;
     size_t under_way; /* commands that have left, and are not committed */
     size_t expected;  /* answered, and not back yet */
     size_t waiting;

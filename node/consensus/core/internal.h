@@ -49,7 +49,7 @@ void sr_core_members_turn(struct sr_core *core);
 /* membership.c */
 void sr_core_membership_turn(struct sr_core *core);
 /* On the leader: whether @member has answered within an election timeout. */
-bool sr_core_responds(struct sr_core *core, uint64_t member);
+bool sr_core_is_responsive(struct sr_core *core, uint64_t member);
 /* Whether a quorum must not depend on @member although it responds: it is shutting down, its disk
  * is full or stalled, or it cannot stand for election yet. Only the leader knows this of others. */
 bool sr_core_is_impaired(struct sr_core *core, uint64_t member);
@@ -183,13 +183,13 @@ void sr_core_reads_term_changed(struct sr_core *core); /* the leader or the term
 void sr_core_reads_link_lost(struct sr_core *core, uint64_t member);
 void sr_core_reads_applied(struct sr_core *core);
 void sr_core_reads_close(struct sr_core *core);
-void sr_core_reads_ask(struct sr_core *core, struct sr_core_peer *peer,
+void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *peer,
                        const Strongroom__ReadIndex *message);
-void sr_core_reads_told(struct sr_core *core, struct sr_core_peer *peer,
+void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__ReadIndexReply *reply);
-void sr_core_reads_probed(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__TermProbe *question);
-void sr_core_reads_confirmed(struct sr_core *core, struct sr_core_peer *peer,
+void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
+                          const Strongroom__TermProbe *probe);
+void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer *peer,
                              const Strongroom__TermProbeReply *reply);
 
 /* leases.c */
@@ -197,16 +197,16 @@ void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal);
 void sr_core_leases_tick(struct sr_core *core);
 void sr_core_leases_lead(struct sr_core *core); /* this node leads now */
 /* On the leader: answer what @read asks. */
-void sr_core_leases_answer(struct sr_core *core, struct sr_read *read);
+void sr_core_leases_resolve(struct sr_core *core, struct sr_read *read);
 /* On a follower: add what @read asks to the question of the next round. False: it is full. */
-bool sr_core_leases_ask(struct sr_core *core, struct sr_read *read);
+bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read);
 /* Whether @reply answers all of that question. */
-bool sr_core_leases_told(const struct sr_core *core, const Strongroom__ReadIndexReply *reply);
-void sr_core_leases_take(struct sr_read *read, const Strongroom__ReadIndexReply *reply);
-void sr_core_questions_set(struct sr_core_questions *questions,
+bool sr_core_leases_reply_is_complete(const struct sr_core *core, const Strongroom__ReadIndexReply *reply);
+void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndexReply *reply);
+void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
                            const Strongroom__ReadIndex *message);
-void sr_core_questions_answer(struct sr_core *core, struct sr_core_questions *questions);
-void sr_core_questions_close(struct sr_core_questions *questions);
+void sr_core_lease_queries_resolve(struct sr_core *core, struct sr_core_lease_queries *lease_queries);
+void sr_core_lease_queries_close(struct sr_core_lease_queries *lease_queries);
 
 /* leadership.c */
 void sr_core_leadership_notice(struct sr_core *core);
@@ -241,10 +241,10 @@ int sr_core_metadata_unpack(struct sr_bytes data, struct sr_core_metadata *ret_m
 /* Clients of @peer wait until @peer has applied @index. */
 void sr_core_commits_await(struct sr_core_peer *peer, uint64_t index);
 /* Whether to send libraft's @append. If so, note what it tells @peer. */
-bool sr_core_commits_sent(const struct sr_core *core, struct sr_core_peer *peer,
+bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer *peer,
                           const struct raft_append_entries *append);
 /* libraft wants to send @result to @peer. False: there is no need. */
-bool sr_core_commits_answered(const struct sr_core *core, struct sr_core_peer *peer,
+bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_peer *peer,
                               const struct raft_append_entries_result *result);
 void sr_core_commits_turn(struct sr_core *core);
 

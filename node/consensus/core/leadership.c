@@ -36,7 +36,7 @@ static void step_into(struct sr_core *core, uint64_t term)
     for (size_t i = 0; i < core->peer_count; i++) {
         core->peers[i].sent_last = 0;
         core->peers[i].hinted = false;
-        core->peers[i].answered_ms = 0;
+        core->peers[i].responded_ms = 0;
         core->peers[i].told_commit = 0;
         core->peers[i].awaited = 0;
         core->peers[i].lost = 0;

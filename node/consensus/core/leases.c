@@ -79,7 +79,7 @@ void sr_core_leases_lead(struct sr_core *core)
     }
 }
 
-static uint64_t ask_lease(struct sr_core *core, int64_t id, bool renews)
+static uint64_t query_lease(struct sr_core *core, int64_t id, bool renews)
 {
     struct sr_store *store = core->options.store;
     if (store == NULL) {
@@ -92,18 +92,18 @@ static uint64_t ask_lease(struct sr_core *core, int64_t id, bool renews)
 
 /* ---- questions of this node's clients ---- */
 
-void sr_core_leases_answer(struct sr_core *core, struct sr_read *read)
+void sr_core_leases_resolve(struct sr_core *core, struct sr_read *read)
 {
     for (size_t i = 0; i < read->lease_count; i++) {
-        read->leases[i].left_ms = ask_lease(core, read->leases[i].id, read->renews);
+        read->leases[i].left_ms = query_lease(core, read->leases[i].id, read->renews);
     }
 }
 
-bool sr_core_leases_ask(struct sr_core *core, struct sr_read *read)
+bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read)
 {
-    struct sr_core_questions *questions = &core->reads.questions;
-    struct sr_buf *ids = &questions->ids[read->renews];
-    size_t count = (questions->ids[0].size + questions->ids[1].size) / sizeof(int64_t);
+    struct sr_core_lease_queries *lease_queries = &core->reads.lease_queries;
+    struct sr_buf *ids = &lease_queries->ids[read->renews];
+    size_t count = (lease_queries->ids[0].size + lease_queries->ids[1].size) / sizeof(int64_t);
     if (read->lease_count > 0 && count + read->lease_count > SR_LEASES_ASKED_MAX) {
         return false;
     }
@@ -114,14 +114,14 @@ bool sr_core_leases_ask(struct sr_core *core, struct sr_read *read)
     return true;
 }
 
-bool sr_core_leases_told(const struct sr_core *core, const Strongroom__ReadIndexReply *reply)
+bool sr_core_leases_reply_is_complete(const struct sr_core *core, const Strongroom__ReadIndexReply *reply)
 {
-    const struct sr_core_questions *questions = &core->reads.questions;
-    return reply->n_looked * sizeof(int64_t) == questions->ids[0].size &&
-           reply->n_renewed * sizeof(int64_t) == questions->ids[1].size;
+    const struct sr_core_lease_queries *lease_queries = &core->reads.lease_queries;
+    return reply->n_looked * sizeof(int64_t) == lease_queries->ids[0].size &&
+           reply->n_renewed * sizeof(int64_t) == lease_queries->ids[1].size;
 }
 
-void sr_core_leases_take(struct sr_read *read, const Strongroom__ReadIndexReply *reply)
+void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndexReply *reply)
 {
     for (size_t i = 0; i < read->lease_count; i++) {
         const uint64_t *left_ms = read->renews ? reply->renewed : reply->looked;
@@ -131,32 +131,32 @@ void sr_core_leases_take(struct sr_read *read, const Strongroom__ReadIndexReply 
 
 /* ---- questions of other members ---- */
 
-void sr_core_questions_set(struct sr_core_questions *questions,
+void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
                            const Strongroom__ReadIndex *message)
 {
-    sr_buf_clear(&questions->ids[0]);
-    sr_buf_clear(&questions->ids[1]);
+    sr_buf_clear(&lease_queries->ids[0]);
+    sr_buf_clear(&lease_queries->ids[1]);
     if (message->n_look + message->n_renew <= SR_LEASES_ASKED_MAX) {
-        sr_buf_append(&questions->ids[0], message->look, message->n_look * sizeof(int64_t));
-        sr_buf_append(&questions->ids[1], message->renew, message->n_renew * sizeof(int64_t));
+        sr_buf_append(&lease_queries->ids[0], message->look, message->n_look * sizeof(int64_t));
+        sr_buf_append(&lease_queries->ids[1], message->renew, message->n_renew * sizeof(int64_t));
     }
 }
 
-void sr_core_questions_answer(struct sr_core *core, struct sr_core_questions *questions)
+void sr_core_lease_queries_resolve(struct sr_core *core, struct sr_core_lease_queries *lease_queries)
 {
     for (int renews = 0; renews < 2; renews++) {
-        struct sr_buf *ids = &questions->ids[renews];
+        struct sr_buf *ids = &lease_queries->ids[renews];
         for (size_t at = 0; at < ids->size; at += sizeof(int64_t)) {
             int64_t id = 0;
             memcpy(&id, ids->data + at, sizeof(id));
-            uint64_t left_ms = ask_lease(core, id, renews != 0);
+            uint64_t left_ms = query_lease(core, id, renews != 0);
             memcpy(ids->data + at, &left_ms, sizeof(left_ms));
         }
     }
 }
 
-void sr_core_questions_close(struct sr_core_questions *questions)
+void sr_core_lease_queries_close(struct sr_core_lease_queries *lease_queries)
 {
-    sr_buf_close(&questions->ids[0]);
-    sr_buf_close(&questions->ids[1]);
+    sr_buf_close(&lease_queries->ids[0]);
+    sr_buf_close(&lease_queries->ids[1]);
 }

@@ -101,8 +101,8 @@ static void forget_peer(struct sr_core *core, struct sr_core_peer *peer)
 {
     uint64_t member = peer->id;
     sr_core_catch_up_stop(peer);
-    sr_core_questions_close(&peer->leases_asked);
-    sr_core_questions_close(&peer->leases_waiting);
+    sr_core_lease_queries_close(&peer->leases_in_flight);
+    sr_core_lease_queries_close(&peer->leases_waiting);
     *peer = core->peers[--core->peer_count];
     sr_core_unsettled_link(core, member);
     sr_core_reads_link_lost(core, member);

@@ -50,14 +50,14 @@ struct step {
 
 /* ---- what we know of a member ---- */
 
-bool sr_core_responds(struct sr_core *core, uint64_t member)
+bool sr_core_is_responsive(struct sr_core *core, uint64_t member)
 {
     if (member == core->options.self) {
         return true;
     }
     const struct sr_core_peer *peer = sr_core_peer(core, member);
-    return peer != NULL && peer->up && peer->answered_ms != 0 &&
-           core->now_ms - peer->answered_ms < core->options.election_timeout_ms;
+    return peer != NULL && peer->up && peer->responded_ms != 0 &&
+           core->now_ms - peer->responded_ms < core->options.election_timeout_ms;
 }
 
 bool sr_core_is_impaired(struct sr_core *core, uint64_t member)
@@ -67,7 +67,7 @@ bool sr_core_is_impaired(struct sr_core *core, uint64_t member)
                sr_core_log_hangs(core) ||
                (!sr_core_rollback_may_stand(core) && !sr_core_leads(core));
     }
-    return sr_core_responds(core, member) && sr_core_peer(core, member)->impaired;
+    return sr_core_is_responsive(core, member) && sr_core_peer(core, member)->impaired;
 }
 
 bool sr_core_caught_up(struct sr_core *core, uint64_t member)
@@ -77,7 +77,7 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
     if (peer != NULL && (peer->rollback.is_rolled_back || peer->lost != 0)) {
         return false; /* libraft still counts entries that it has lost */
     }
-    if (!sr_core_responds(core, member) || raft_match_index(&core->raft, member, &match) != 0 ||
+    if (!sr_core_is_responsive(core, member) || raft_match_index(&core->raft, member, &match) != 0 ||
         match == 0) {
         return false;
     }
@@ -92,24 +92,24 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
 static bool can_acknowledge(struct sr_core *core, uint64_t member)
 {
     return member == core->options.self ||
-           (sr_core_responds(core, member) && !sr_core_is_impaired(core, member) &&
+           (sr_core_is_responsive(core, member) && !sr_core_is_impaired(core, member) &&
             sr_core_peer(core, member)->catch_up.state != SR_CATCH_UP_SNAPSHOT);
 }
 
 /* Rule 3, as if @member had a vote (@votes) or had none. */
-static bool majority_would_answer(struct sr_core *core, uint64_t member, bool votes)
+static bool would_have_quorum(struct sr_core *core, uint64_t member, bool votes)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     unsigned voters = 0;
-    unsigned answering = 0;
+    unsigned responsive = 0;
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *server = &conf->servers[i];
         if (server->id == member ? votes : server->role == RAFT_VOTER) {
             voters++;
-            answering += can_acknowledge(core, server->id);
+            responsive += can_acknowledge(core, server->id);
         }
     }
-    return answering > voters / 2;
+    return responsive > voters / 2;
 }
 
 /* ---- what comes next ---- */
@@ -127,8 +127,8 @@ static struct step retire(struct sr_core *core, bool responding)
         const struct raft_server *server = &conf->servers[i];
         const struct sr_core_member *desired = sr_core_desired(core, server->id);
         if (server->role == RAFT_VOTER && !may_vote(desired) && server->id != core->options.self &&
-            sr_core_responds(core, server->id) == responding &&
-            majority_would_answer(core, server->id, false)) {
+            sr_core_is_responsive(core, server->id) == responding &&
+            would_have_quorum(core, server->id, false)) {
             return (struct step){.kind = desired == NULL ? REMOVE : ASSIGN,
                                  .member = server->id,
                                  .role = RAFT_STANDBY};
@@ -143,7 +143,7 @@ static struct step promote(struct sr_core *core)
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *server = &conf->servers[i];
         if (server->role == RAFT_STANDBY && may_vote(sr_core_desired(core, server->id)) &&
-            sr_core_caught_up(core, server->id) && majority_would_answer(core, server->id, true)) {
+            sr_core_caught_up(core, server->id) && would_have_quorum(core, server->id, true)) {
             return (struct step){.kind = ASSIGN, .member = server->id, .role = RAFT_VOTER};
         }
     }

@@ -76,16 +76,16 @@ struct sr_core_batches {
 
 /* Leases that a member asks about: to look at them, and to renew them. Their ids, or the answers.
  */
-struct sr_core_questions {
+struct sr_core_lease_queries {
     struct sr_buf ids[2];
 };
 
 struct sr_core_reads {
     struct sr_core_list waiting; /* struct sr_read */
     /* The round under way. The leader sends term probes, a follower one ReadIndex. */
-    struct sr_core_list asked;
-    bool asking;
-    uint64_t asked_leader; /* on a follower: whom it asked; 0: this node leads */
+    struct sr_core_list in_flight;
+    bool is_in_flight;
+    uint64_t round_leader; /* on a follower: whom it asked; 0: this node leads */
     uint64_t round;
     uint64_t term;
     uint64_t index;
@@ -93,8 +93,8 @@ struct sr_core_reads {
     uint64_t started_ms;
     struct sr_core_list ready; /* wait until their index is applied; by index */
     uint64_t ready_index;      /* of the last of them */
-    uint64_t ask_not_before_ms;
-    struct sr_core_questions questions; /* on a follower: of the round under way */
+    uint64_t retry_after_ms;
+    struct sr_core_lease_queries lease_queries; /* on a follower: of the round under way */
 };
 
 /* ---- entries on their way to the state ---- */
@@ -222,7 +222,7 @@ struct sr_core_peer {
     bool hinted;          /* it has told us @hint */
     uint64_t hint;        /* its last index */
     uint64_t append_term; /* of the last AppendEntries it sent us */
-    uint64_t answered_ms; /* when it last answered one of ours, in this term; 0: not yet */
+    uint64_t responded_ms; /* when it last answered one of ours, in this term; 0: not yet */
     bool impaired;        /* as reported in that response: see sr_core_is_impaired */
     /* The last success that we have answered to it (commits.c). */
     uint64_t accepted_term;
@@ -243,14 +243,14 @@ struct sr_core_peer {
     uint64_t sent_ms;
     /* Reads. */
     bool read_waiting;
-    bool read_asked; /* in the round under way */
+    bool read_in_flight; /* in the round under way */
     bool term_confirmed;
     bool is_spared; /* the last round did not need its answer: the next does not ask it */
     uint64_t read_term_waiting; /* its term, as its question says */
     uint64_t read_round;
     uint64_t read_round_waiting;
-    struct sr_core_questions leases_asked;
-    struct sr_core_questions leases_waiting;
+    struct sr_core_lease_queries leases_in_flight;
+    struct sr_core_lease_queries leases_waiting;
     struct sr_core_catch_up catch_up;
     struct sr_core_retention retention;
     struct sr_core_peer_rollback rollback;

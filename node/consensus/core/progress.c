@@ -23,7 +23,7 @@ static void add_member(struct sr_core *core, uint64_t member)
     const struct sr_core_peer *peer = sr_core_peer(core, member);
     raft_index match = 0;
     *one = (struct sr_member_progress){.id = member, .role = sr_core_role(core, member)};
-    one->up = sr_core_responds(core, member);
+    one->up = sr_core_is_responsive(core, member);
     one->caught_up = sr_core_caught_up(core, member);
     one->set_back = peer == NULL ? core->rollback.finding.member != 0
                                  : peer->rollback.is_rolled_back || peer->lost != 0;
@@ -78,7 +78,7 @@ static void tell_all(struct sr_core *core)
 }
 
 /* A new leader has heard nobody yet. It would call members down that are about to answer. */
-static bool awaits_answers(struct sr_core *core)
+static bool awaits_responses(struct sr_core *core)
 {
     if (core->now_ms - core->progress.elected_ms >= core->options.election_timeout_ms) {
         return false;
@@ -96,7 +96,7 @@ static bool has_news(struct sr_core *core)
 {
     for (size_t i = 0; i < core->progress.count; i++) {
         const struct sr_member_progress *told = &core->progress.members[i];
-        if (told->up != sr_core_responds(core, told->id) ||
+        if (told->up != sr_core_is_responsive(core, told->id) ||
             (told->caught_up ? sr_core_is_impaired(core, told->id)
                              : sr_core_caught_up(core, told->id))) {
             return true;
@@ -109,7 +109,7 @@ void sr_core_progress_turn(struct sr_core *core)
 {
     uint64_t age_ms = core->now_ms - core->progress.told_ms;
     if (core->state == RAFT_LEADER && sr_core_leads(core) && age_ms >= PAUSE_MS_MIN &&
-        (age_ms >= PERIOD_MS || has_news(core)) && !awaits_answers(core)) {
+        (age_ms >= PERIOD_MS || has_news(core)) && !awaits_responses(core)) {
         core->progress.told_ms = core->now_ms;
         gather_members(core);
         tell_all(core);

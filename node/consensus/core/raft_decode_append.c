@@ -254,7 +254,7 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
         return;
     }
     if (message->term == term && sr_core_leads(core)) {
-        peer->answered_ms = core->now_ms;
+        peer->responded_ms = core->now_ms;
         peer->impaired = message->impaired;
         if (message->rejected != 0 || message->last_log_index >= peer->sent_last) {
             peer->sent_last = 0; /* nothing is under way any more */

@@ -141,7 +141,7 @@ static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
     const struct raft_append_entries *append = &whole;
     struct raft_append_entries rest = whole;
     uint64_t last = append->prev_log_index + append->n_entries;
-    if (!sr_core_commits_sent(core, peer, append)) {
+    if (!sr_core_commits_should_send(core, peer, append)) {
         return;
     }
     if (append->n_entries > 0) {
@@ -173,7 +173,7 @@ static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
 static void encode_append_result(struct sr_core *core, struct sr_core_peer *peer,
                                  const struct raft_append_entries_result *result)
 {
-    if (sr_core_rollback_owes_report(core, peer) || !sr_core_commits_answered(core, peer, result)) {
+    if (sr_core_rollback_owes_report(core, peer) || !sr_core_commits_should_respond(core, peer, result)) {
         return;
     }
     Strongroom__AppendEntriesResult message = STRONGROOM__APPEND_ENTRIES_RESULT__INIT;

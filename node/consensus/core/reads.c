@@ -31,7 +31,7 @@ static struct sr_read *read_of(struct sr_mail *mail)
     return sr_container(mail, struct sr_read, mail);
 }
 
-static void answer(struct sr_core *core, struct sr_read *read, enum sr_api_error error)
+static void complete_read(struct sr_core *core, struct sr_read *read, enum sr_api_error error)
 {
     core->env.read_done(core->env.arg, read, error);
 }
@@ -39,7 +39,7 @@ static void answer(struct sr_core *core, struct sr_read *read, enum sr_api_error
 void sr_core_read(struct sr_core *core, struct sr_read *read)
 {
     if (core->failed || core->stepping_down) {
-        answer(core, read, SR_API_STOPPED);
+        complete_read(core, read, SR_API_STOPPED);
         return;
     }
     read->deadline_ms = core->env.now_ns(core->env.arg) / 1000000u + SR_REQUEST_TIMEOUT_MS;
@@ -50,49 +50,49 @@ void sr_core_reads_applied(struct sr_core *core)
 {
     struct sr_core_list *ready = &core->reads.ready;
     while (ready->head != NULL && read_of(ready->head)->index <= core->applies.applied) {
-        answer(core, read_of(sr_core_list_pop(ready)), SR_API_NONE);
+        complete_read(core, read_of(sr_core_list_pop(ready)), SR_API_NONE);
     }
 }
 
-void sr_core_reads_take_index(struct sr_core *core, uint64_t index,
+void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
                               const Strongroom__ReadIndexReply *reply)
 {
-    sr_check(core->reads.asking);
+    sr_check(core->reads.is_in_flight);
     struct sr_core_reads *reads = &core->reads;
     /* Never use a lower index than an earlier round of this term, so that ready stays in order. */
     reads->ready_index = index > reads->ready_index ? index : reads->ready_index;
-    for (struct sr_mail *mail = sr_core_list_pop(&reads->asked); mail != NULL;
-         mail = sr_core_list_pop(&reads->asked)) {
+    for (struct sr_mail *mail = sr_core_list_pop(&reads->in_flight); mail != NULL;
+         mail = sr_core_list_pop(&reads->in_flight)) {
         read_of(mail)->index = reads->ready_index;
         if (reply == NULL) {
-            sr_core_leases_answer(core, read_of(mail));
+            sr_core_leases_resolve(core, read_of(mail));
         } else {
-            sr_core_leases_take(read_of(mail), reply);
+            sr_core_leases_copy_reply(read_of(mail), reply);
         }
         sr_core_list_push(&reads->ready, mail);
     }
-    reads->asking = false;
+    reads->is_in_flight = false;
     sr_core_reads_applied(core);
 }
 
-void sr_core_reads_abandon(struct sr_core *core)
+void sr_core_reads_abort_round(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
-    if (reads->asking) {
+    if (reads->is_in_flight) {
         sr_count(&core->metrics->read_rounds_failed, 1);
     }
-    reads->asking = false;
-    sr_core_list_prepend(&reads->waiting, &reads->asked);
+    reads->is_in_flight = false;
+    sr_core_list_prepend(&reads->waiting, &reads->in_flight);
 }
 
 /* ---- a round of a follower ---- */
 
-static bool ask_leader(struct sr_core *core, struct sr_core_peer *leader)
+static bool send_read_index(struct sr_core *core, struct sr_core_peer *leader)
 {
     Strongroom__ReadIndex message = STRONGROOM__READ_INDEX__INIT;
     message.round = core->reads.round;
     message.term = raft_current_term(&core->raft);
-    struct sr_buf *ids = core->reads.questions.ids;
+    struct sr_buf *ids = core->reads.lease_queries.ids;
     message.look = (int64_t *)(void *)ids[0].data;
     message.n_look = ids[0].size / sizeof(int64_t);
     message.renew = (int64_t *)(void *)ids[1].data;
@@ -108,10 +108,10 @@ static bool ask_leader(struct sr_core *core, struct sr_core_peer *leader)
 static void gather(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
-    sr_buf_clear(&reads->questions.ids[0]);
-    sr_buf_clear(&reads->questions.ids[1]);
-    while (reads->waiting.head != NULL && sr_core_leases_ask(core, read_of(reads->waiting.head))) {
-        sr_core_list_push(&reads->asked, sr_core_list_pop(&reads->waiting));
+    sr_buf_clear(&reads->lease_queries.ids[0]);
+    sr_buf_clear(&reads->lease_queries.ids[1]);
+    while (reads->waiting.head != NULL && sr_core_leases_add_query(core, read_of(reads->waiting.head))) {
+        sr_core_list_push(&reads->in_flight, sr_core_list_pop(&reads->waiting));
     }
 }
 
@@ -119,18 +119,18 @@ static void turn_of_follower(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
     struct sr_core_peer *leader = sr_core_peer(core, core->leader);
-    if (reads->asking || reads->waiting.head == NULL || leader == NULL ||
-        core->now_ms < reads->ask_not_before_ms) {
+    if (reads->is_in_flight || reads->waiting.head == NULL || leader == NULL ||
+        core->now_ms < reads->retry_after_ms) {
         return;
     }
     reads->round++;
     gather(core);
-    if (!ask_leader(core, leader)) {
-        sr_core_list_prepend(&reads->waiting, &reads->asked);
+    if (!send_read_index(core, leader)) {
+        sr_core_list_prepend(&reads->waiting, &reads->in_flight);
         return;
     }
-    reads->asking = true;
-    reads->asked_leader = leader->id;
+    reads->is_in_flight = true;
+    reads->round_leader = leader->id;
     reads->started_ms = core->now_ms;
     sr_count(&core->metrics->read_rounds, 1);
 }
@@ -147,7 +147,7 @@ void sr_core_reads_turn(struct sr_core *core)
 /* ---- what the others say ---- */
 
 /* A peer asks for an index. Only its newest question counts. */
-void sr_core_reads_ask(struct sr_core *core, struct sr_core_peer *peer,
+void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *peer,
                        const Strongroom__ReadIndex *message)
 {
     uint64_t round = message->round;
@@ -155,55 +155,55 @@ void sr_core_reads_ask(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_reads_refuse(core, peer, round);
         return;
     }
-    if (peer->read_asked && peer->read_round == round) {
+    if (peer->read_in_flight && peer->read_round == round) {
         return; /* asked again; the round under way will answer it */
     }
     peer->read_waiting = true;
     peer->read_round_waiting = round;
     peer->read_term_waiting = message->term;
-    sr_core_questions_set(&peer->leases_waiting, message);
+    sr_core_lease_queries_set(&peer->leases_waiting, message);
 }
 
-void sr_core_reads_told(struct sr_core *core, struct sr_core_peer *peer,
+void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__ReadIndexReply *reply)
 {
     struct sr_core_reads *reads = &core->reads;
-    if (!reads->asking || reads->asked_leader != peer->id || reads->round != reply->round) {
+    if (!reads->is_in_flight || reads->round_leader != peer->id || reads->round != reply->round) {
         return;
     }
-    if (reply->refused || !sr_core_leases_told(core, reply)) {
-        sr_core_reads_abandon(core);
-        reads->ask_not_before_ms = core->now_ms + RETRY_MS;
+    if (reply->refused || !sr_core_leases_reply_is_complete(core, reply)) {
+        sr_core_reads_abort_round(core);
+        reads->retry_after_ms = core->now_ms + RETRY_MS;
         return;
     }
-    sr_core_reads_take_index(core, reply->index, reply);
+    sr_core_reads_set_index(core, reply->index, reply);
 }
 
 /* Answer at once, in order with libraft's messages. Our term is durable already. */
-void sr_core_reads_probed(struct sr_core *core, struct sr_core_peer *peer,
-                          const Strongroom__TermProbe *question)
+void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
+                          const Strongroom__TermProbe *probe)
 {
-    if (question->entry == 0 && core->rollback.is_waiting) {
+    if (probe->entry == 0 && core->rollback.is_waiting) {
         return; /* this node may have forgotten a later term */
     }
     Strongroom__TermProbeReply reply = STRONGROOM__TERM_PROBE_REPLY__INIT;
-    reply.round = question->round;
+    reply.round = probe->round;
     reply.term = raft_current_term(&core->raft);
-    reply.entry = question->entry;
-    reply.entry_term = sr_core_doubt_answer(core, question->entry);
+    reply.entry = probe->entry;
+    reply.entry_term = sr_core_doubt_answer(core, probe->entry);
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE_REPLY;
     envelope.term_probe_reply = &reply;
     sr_core_send(core, peer, &envelope, NULL, 0);
 }
 
-void sr_core_reads_confirmed(struct sr_core *core, struct sr_core_peer *peer,
+void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer *peer,
                              const Strongroom__TermProbeReply *reply)
 {
     const struct sr_core_reads *reads = &core->reads;
     if (reply->entry != 0) {
         sr_core_doubt_told(core, peer, reply);
-    } else if (reads->asking && reads->asked_leader == 0 && reads->round == reply->round &&
+    } else if (reads->is_in_flight && reads->round_leader == 0 && reads->round == reply->round &&
                reads->term == reply->term) {
         peer->term_confirmed = true;
     }
@@ -211,17 +211,17 @@ void sr_core_reads_confirmed(struct sr_core *core, struct sr_core_peer *peer,
 
 void sr_core_reads_term_changed(struct sr_core *core)
 {
-    sr_core_reads_abandon(core);
+    sr_core_reads_abort_round(core);
     sr_core_list_prepend(&core->reads.waiting, &core->reads.ready);
     core->reads.ready_index = 0;
     sr_core_reads_refuse_peers(core);
-    core->reads.ask_not_before_ms = 0;
+    core->reads.retry_after_ms = 0;
 }
 
 void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
 {
-    if (core->reads.asking && core->reads.asked_leader == member) {
-        sr_core_reads_abandon(core);
+    if (core->reads.is_in_flight && core->reads.round_leader == member) {
+        sr_core_reads_abort_round(core);
     }
 }
 
@@ -236,7 +236,7 @@ static void expire(struct sr_core *core, struct sr_core_list *list)
         if (read->deadline_ms > core->now_ms) {
             sr_core_list_push(&kept, mail);
         } else {
-            answer(core, read, core->leader == 0 ? SR_API_NO_LEADER : SR_API_TIMED_OUT);
+            complete_read(core, read, core->leader == 0 ? SR_API_NO_LEADER : SR_API_TIMED_OUT);
         }
     }
     *list = kept;
@@ -247,27 +247,27 @@ static void expire(struct sr_core *core, struct sr_core_list *list)
 void sr_core_reads_tick(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
-    struct sr_core_peer *leader = sr_core_peer(core, reads->asked_leader);
+    struct sr_core_peer *leader = sr_core_peer(core, reads->round_leader);
     for (size_t i = 0; i < core->peer_count; i++) {
         core->peers[i].is_spared = false;
     }
-    if (reads->asking && reads->asked_leader == 0 && sr_core_leads(core)) {
+    if (reads->is_in_flight && reads->round_leader == 0 && sr_core_leads(core)) {
         sr_core_reads_probe(core);
-    } else if (reads->asking && leader != NULL) {
-        ask_leader(core, leader);
+    } else if (reads->is_in_flight && leader != NULL) {
+        send_read_index(core, leader);
     }
     expire(core, &reads->waiting);
-    expire(core, &reads->asked);
+    expire(core, &reads->in_flight);
     expire(core, &reads->ready);
 }
 
 void sr_core_reads_close(struct sr_core *core)
 {
-    struct sr_core_list *lists[] = {&core->reads.waiting, &core->reads.asked, &core->reads.ready};
+    struct sr_core_list *lists[] = {&core->reads.waiting, &core->reads.in_flight, &core->reads.ready};
     for (size_t i = 0; i < 3; i++) {
         for (struct sr_mail *mail = sr_core_list_pop(lists[i]); mail != NULL;
              mail = sr_core_list_pop(lists[i])) {
-            answer(core, read_of(mail), SR_API_STOPPED);
+            complete_read(core, read_of(mail), SR_API_STOPPED);
         }
     }
 }

@@ -36,11 +36,11 @@ static uint64_t read_index(struct sr_core *core)
 
 static void tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
 {
-    sr_check(peer->read_asked);
+    sr_check(peer->read_in_flight);
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
     reply.round = peer->read_round;
-    struct sr_buf *left = peer->leases_asked.ids;
-    sr_core_questions_answer(core, &peer->leases_asked);
+    struct sr_buf *left = peer->leases_in_flight.ids;
+    sr_core_lease_queries_resolve(core, &peer->leases_in_flight);
     if (left[0].size + left[1].size > 0) {
         /* The leases were looked up now, so the index must cover all that is applied by now.
          * Otherwise the follower takes a lease that was just removed for one just granted. */
@@ -53,12 +53,12 @@ static void tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t
     reply.n_renewed = left[1].size / sizeof(uint64_t);
     sr_core_commits_await(peer, index);
     send_reply(core, peer, &reply);
-    peer->read_asked = false;
+    peer->read_in_flight = false;
 }
 
 void sr_core_reads_probe(struct sr_core *core)
 {
-    sr_check(core->reads.asking && core->reads.asked_leader == 0);
+    sr_check(core->reads.is_in_flight && core->reads.round_leader == 0);
     Strongroom__TermProbe message = STRONGROOM__TERM_PROBE__INIT;
     message.round = core->reads.round;
     message.term = core->reads.term;
@@ -84,13 +84,13 @@ static bool anybody_waits(const struct sr_core *core)
 }
 
 /* The question that waits, if there is one, becomes the one to answer. */
-static void take_question(struct sr_core_peer *peer)
+static void take_request(struct sr_core_peer *peer)
 {
-    peer->read_asked = peer->read_waiting;
+    peer->read_in_flight = peer->read_waiting;
     peer->read_round = peer->read_round_waiting;
     if (peer->read_waiting) {
-        struct sr_core_questions before = peer->leases_asked;
-        peer->leases_asked = peer->leases_waiting;
+        struct sr_core_lease_queries before = peer->leases_in_flight;
+        peer->leases_in_flight = peer->leases_waiting;
         peer->leases_waiting = before;
     }
     peer->read_waiting = false;
@@ -99,26 +99,26 @@ static void take_question(struct sr_core_peer *peer)
 static void start_round(struct sr_core *core)
 {
     struct sr_core_reads *reads = &core->reads;
-    sr_check(!reads->asking && reads->asked.head == NULL); /* one round at a time */
-    reads->asking = true;
-    reads->asked_leader = 0;
+    sr_check(!reads->is_in_flight && reads->in_flight.head == NULL); /* one round at a time */
+    reads->is_in_flight = true;
+    reads->round_leader = 0;
     reads->round++;
     reads->term = raft_current_term(&core->raft);
     reads->index = read_index(core);
     reads->started_ms = core->now_ms;
-    reads->asked = reads->waiting;
+    reads->in_flight = reads->waiting;
     reads->waiting = (struct sr_core_list){0};
     for (size_t i = 0; i < core->peer_count; i++) {
         core->peers[i].term_confirmed = false;
-        take_question(&core->peers[i]);
+        take_request(&core->peers[i]);
     }
     sr_count(&core->metrics->read_rounds, 1);
     sr_core_reads_probe(core);
 }
 
-/* Whether we are a majority with @asker, or if that is NULL, with those who confirmed this round.
+/* Whether we are a majority with @requester, or if that is NULL, with those who confirmed this round.
  */
-static bool is_majority(struct sr_core *core, const struct sr_core_peer *asker)
+static bool is_majority(struct sr_core *core, const struct sr_core_peer *requester)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     unsigned voters = 0;
@@ -130,7 +130,7 @@ static bool is_majority(struct sr_core *core, const struct sr_core_peer *asker)
         struct sr_core_peer *peer = sr_core_peer(core, conf->servers[i].id);
         voters++;
         confirmed += peer == NULL    ? conf->servers[i].id == core->options.self
-                     : asker != NULL ? peer == asker
+                     : requester != NULL ? peer == requester
                                      : peer->term_confirmed;
     }
     return confirmed > voters / 2 || !sr_core_guarded(core, SR_GUARD_READ_ROUND);
@@ -140,13 +140,13 @@ void sr_core_reads_refuse_peers(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
-        if (peer->read_asked) {
+        if (peer->read_in_flight) {
             sr_core_reads_refuse(core, peer, peer->read_round);
         }
         if (peer->read_waiting) {
             sr_core_reads_refuse(core, peer, peer->read_round_waiting);
         }
-        peer->read_asked = false;
+        peer->read_in_flight = false;
         peer->read_waiting = false;
     }
 }
@@ -155,21 +155,21 @@ static void finish_round(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
-        if (peer->read_asked) {
+        if (peer->read_in_flight) {
             tell_index(core, peer, core->reads.index);
         }
         peer->is_spared = !peer->term_confirmed;
     }
-    sr_core_reads_take_index(core, core->reads.index, NULL);
+    sr_core_reads_set_index(core, core->reads.index, NULL);
 }
 
-static void answer_without_round(struct sr_core *core)
+static void respond_without_round(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->read_waiting && peer->read_term_waiting == raft_current_term(&core->raft) &&
             is_majority(core, peer)) {
-            take_question(peer);
+            take_request(peer);
             tell_index(core, peer, read_index(core));
         }
     }
@@ -180,16 +180,16 @@ void sr_core_reads_lead(struct sr_core *core)
     sr_check(sr_core_leads(core));
     struct sr_core_reads *reads = &core->reads;
     /* sr_core_leadership_notice ran before in this turn, so floor belongs to this term. */
-    if (reads->asking && reads->term != raft_current_term(&core->raft)) {
-        sr_core_reads_abandon(core);
+    if (reads->is_in_flight && reads->term != raft_current_term(&core->raft)) {
+        sr_core_reads_abort_round(core);
         sr_core_reads_refuse_peers(core);
     }
-    answer_without_round(core);
+    respond_without_round(core);
     for (;;) {
-        if (reads->asking && !is_majority(core, NULL)) {
+        if (reads->is_in_flight && !is_majority(core, NULL)) {
             return;
         }
-        if (reads->asking) {
+        if (reads->is_in_flight) {
             finish_round(core);
         }
         if (!anybody_waits(core)) {

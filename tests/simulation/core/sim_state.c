@@ -204,7 +204,7 @@ void sim_state_env(struct sr_core_env *env)
     env->apply_backlog = env_backlog;
     env->durable_index = env_durable;
     env->snapshot_needed = sim_snapshot_needed;
-    env->answer = env_answer;
+    env->post_result = env_answer;
     env->proposal_done = env_proposal_done;
     env->read_done = env_read_done;
 }

@@ -409,7 +409,7 @@ static inline void apply_fails(struct fixture *fixture, const Strongroom__Comman
 
 /* ---- answers ---- */
 
-static inline void *answer(const struct sr_buf *body, const ProtobufCMessageDescriptor *type)
+static inline void *unpack_response(const struct sr_buf *body, const ProtobufCMessageDescriptor *type)
 {
     static ProtobufCMessage *last;
     if (last != NULL) {
@@ -426,19 +426,19 @@ static inline void *answer(const struct sr_buf *body, const ProtobufCMessageDesc
 }
 
 /* The unpacked answer of the last command; valid until the next call. */
-static inline Etcdserverpb__TxnResponse *txn_answer(void)
+static inline Etcdserverpb__TxnResponse *txn_response(void)
 {
-    return answer(&outcomes.list[0].body, &etcdserverpb__txn_response__descriptor);
+    return unpack_response(&outcomes.list[0].body, &etcdserverpb__txn_response__descriptor);
 }
 
-static inline Etcdserverpb__PutResponse *put_answer(void)
+static inline Etcdserverpb__PutResponse *put_response(void)
 {
-    return answer(&outcomes.list[0].body, &etcdserverpb__put_response__descriptor);
+    return unpack_response(&outcomes.list[0].body, &etcdserverpb__put_response__descriptor);
 }
 
-static inline Etcdserverpb__DeleteRangeResponse *delete_answer(void)
+static inline Etcdserverpb__DeleteRangeResponse *delete_response(void)
 {
-    return answer(&outcomes.list[0].body, &etcdserverpb__delete_range_response__descriptor);
+    return unpack_response(&outcomes.list[0].body, &etcdserverpb__delete_range_response__descriptor);
 }
 
 /* "key=value create/mod/version" of a pair; valid for the next few calls. */
@@ -476,7 +476,7 @@ read_sliced(struct fixture *fixture, const Etcdserverpb__RangeRequest *request, 
     if (rc != SR_INVALID) {
         fixture_ok(rc, &err);
         sr_range_pack(range, &body);
-        *ret_response = answer(&body, &etcdserverpb__range_response__descriptor);
+        *ret_response = unpack_response(&body, &etcdserverpb__range_response__descriptor);
         *ret_revision = sr_range_header_revision(range);
     }
     sr_range_free(range);
@@ -503,7 +503,7 @@ read_txn_sliced(struct fixture *fixture, const Etcdserverpb__TxnRequest *request
     if (rc != SR_INVALID) {
         fixture_ok(rc, &err);
         sr_txn_read_pack(read, &body);
-        *ret_response = answer(&body, &etcdserverpb__txn_response__descriptor);
+        *ret_response = unpack_response(&body, &etcdserverpb__txn_response__descriptor);
         *ret_revision = sr_txn_read_header_revision(read);
     }
     sr_txn_read_free(read);
@@ -545,7 +545,7 @@ static inline int commands_setup(void **state)
 static inline void commands_reset(void)
 {
     outcomes_clear();
-    (void)answer(NULL, NULL);
+    (void)unpack_response(NULL, NULL);
     sr_arena_close(&commands_arena);
 }
 

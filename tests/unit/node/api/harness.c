@@ -124,7 +124,7 @@ void sr_consensus_move_leader(struct sr_consensus *consensus_unused, uint64_t me
     consensus.moved_to = member;
 }
 
-bool sr_probes_ask(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
+bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
                    const char *name, const char *address)
 {
     (void)probes;
@@ -481,7 +481,7 @@ static bool wanted(void *arg, uint64_t origin)
 static void deliver(void *arg, struct sr_outcome *outcome)
 {
     struct world *world = arg;
-    struct sr_answer *mail = sr_zalloc(sizeof(*mail));
+    struct sr_result *mail = sr_zalloc(sizeof(*mail));
     mail->sequence = outcome->sequence;
     mail->error = outcome->error;
     mail->revision = outcome->revision;
@@ -535,7 +535,7 @@ void refuse_proposals(struct world *world, enum sr_api_error error)
     while (list != NULL) {
         struct sr_proposal *proposal = sr_container(list, struct sr_proposal, mail);
         list = list->next;
-        sr_origins_answer(&world->origins, proposal->origin, proposal->sequence, error, 0);
+        sr_origins_post_result(&world->origins, proposal->origin, proposal->sequence, error, 0);
         sr_proposal_free(proposal);
     }
 }
@@ -547,7 +547,7 @@ static void answer_all_reads(struct world *world, enum sr_api_error error, int t
         struct sr_read *read = sr_container(list, struct sr_read, mail);
         list = list->next;
         for (int i = 1; i < times; i++) {
-            sr_origins_answer(&world->origins, read->origin, read->sequence, error, world->index);
+            sr_origins_post_result(&world->origins, read->origin, read->sequence, error, world->index);
         }
         for (size_t i = 0; i < read->lease_count; i++) {
             read->leases[i].left_ms =
@@ -555,7 +555,7 @@ static void answer_all_reads(struct world *world, enum sr_api_error error, int t
                              : sr_lease_left(world->store, read->leases[i].id, consensus.now_ms);
         }
         read->index = world->index;
-        sr_origins_answer_read(&world->origins, read, error);
+        sr_origins_complete_read(&world->origins, read, error);
     }
 }
 

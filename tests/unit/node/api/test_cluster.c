@@ -461,13 +461,13 @@ static void a_member_has_to_answer_at_its_new_address(void **state)
     struct test_call *test = member_update(world, 5, "https://new.example:2380");
     assert_int_equal(consensus.probed, 5);
     assert_int_equal(consensus.proposal_count, before);
-    sr_origins_answer(&world->origins, world->origin, consensus.probed_as, SR_API_MEMBER_NOT_THERE,
+    sr_origins_post_result(&world->origins, world->origin, consensus.probed_as, SR_API_MEMBER_NOT_THERE,
                       0);
     turns(world);
     expect_error(test, SR_API_MEMBER_NOT_THERE);
 
     test = member_update(world, 5, "https://new.example:2380");
-    sr_origins_answer(&world->origins, world->origin, consensus.probed_as, SR_API_NONE, 0);
+    sr_origins_post_result(&world->origins, world->origin, consensus.probed_as, SR_API_NONE, 0);
     turns(world);
     settle(world);
     Etcdserverpb__MemberUpdateResponse *response =

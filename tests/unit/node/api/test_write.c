@@ -304,9 +304,9 @@ static void answers_for_gone_calls_are_dropped(void **state)
     for (size_t i = 0; i < 600; i++) {
         others[i] = call_put(world, "other", "2");
     }
-    sr_origins_answer(&world->origins, world->origin, sequence, SR_API_NO_LEADER, 0);
-    sr_origins_answer(&world->origins, world->origin, UINT64_MAX, SR_API_NO_LEADER, 0);
-    sr_origins_answer(&world->origins, world->origin, 0, SR_API_NO_LEADER, 0);
+    sr_origins_post_result(&world->origins, world->origin, sequence, SR_API_NO_LEADER, 0);
+    sr_origins_post_result(&world->origins, world->origin, UINT64_MAX, SR_API_NO_LEADER, 0);
+    sr_origins_post_result(&world->origins, world->origin, 0, SR_API_NO_LEADER, 0);
     turns(world);
     for (size_t i = 0; i < 600; i++) {
         expect_open(others[i]);

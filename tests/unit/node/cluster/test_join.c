@@ -68,7 +68,7 @@ static void expect_in(const struct record *made, const Strongroom__JoinRequest *
                       bool has_name, uint8_t key, size_t at, const char *words)
 {
     const uint8_t keys[SR_TOKEN_KEY_BYTES] = {key};
-    struct sr_join_asker asker = {.has_name = has_name};
+    struct sr_join_client asker = {.has_name = has_name};
     struct sr_err err = {0};
     sr_token_claim(keys, (const char *)request->token.data, request->token.len, asker.claim);
     size_t found = sr_join_match(&made->record, request, &asker, &err);

@@ -38,9 +38,9 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
     strncpy(last_actor, command->actor, sizeof(last_actor) - 1);
     strongroom__command__free_unpacked(command, NULL);
     /* An answer to an earlier one is not taken for this one's. */
-    sr_origins_answer(&origins, proposal->origin, proposal->sequence - 1, SR_API_CORRUPT, 0);
+    sr_origins_post_result(&origins, proposal->origin, proposal->sequence - 1, SR_API_CORRUPT, 0);
     if (!is_silent) {
-        sr_origins_answer(&origins, proposal->origin, proposal->sequence, answer_with, 0);
+        sr_origins_post_result(&origins, proposal->origin, proposal->sequence, answer_with, 0);
     }
     sr_proposal_free(proposal);
     return true;

@@ -221,9 +221,9 @@ static int tear_down(void **state)
     struct fixture *fixture = *state;
     struct sr_mail *mail = sr_mailbox_take(&fixture->answers);
     while (mail != NULL) {
-        struct sr_answer *answer = sr_container(mail, struct sr_answer, mail);
+        struct sr_result *answer = sr_container(mail, struct sr_result, mail);
         mail = mail->next;
-        sr_answer_free(answer);
+        sr_result_free(answer);
     }
     sr_mailbox_close(&fixture->answers);
     pthread_cond_destroy(&fixture->store.changed);
@@ -268,14 +268,14 @@ static void entries_are_applied_in_order_and_answered(void **state)
     uint64_t sequence = 0;
     struct sr_mail *mail = sr_mailbox_take(&fixture->answers);
     while (mail != NULL) {
-        struct sr_answer *answer = sr_container(mail, struct sr_answer, mail);
+        struct sr_result *answer = sr_container(mail, struct sr_result, mail);
         mail = mail->next;
         /* Entries 501 and 601 carry no command. */
         sequence += sequence == 500 || sequence == 600 ? 2 : 1;
         assert_int_equal(answer->sequence, sequence);
         assert_int_equal(answer->revision, sequence + 1);
         assert_int_equal(answer->body.size, 4);
-        sr_answer_free(answer);
+        sr_result_free(answer);
     }
     assert_int_equal(sequence, 1000);
 }

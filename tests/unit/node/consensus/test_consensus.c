@@ -156,9 +156,9 @@ static void close_storage(struct node *node)
 {
     struct sr_mail *list = sr_mailbox_take(&node->answers);
     while (list != NULL) {
-        struct sr_answer *answer = sr_container(list, struct sr_answer, mail);
+        struct sr_result *answer = sr_container(list, struct sr_result, mail);
         list = list->next;
-        sr_answer_free(answer);
+        sr_result_free(answer);
     }
     sr_mailbox_close(&node->answers);
     sr_raftlog_close(node->log);
@@ -218,13 +218,13 @@ static size_t wait_answers(struct node *node, size_t count, uint64_t *ret_index)
             sr_mailbox_wait(&node->answers, PATIENCE_MS);
         }
         while (list != NULL) {
-            struct sr_answer *answer = sr_container(list, struct sr_answer, mail);
+            struct sr_result *answer = sr_container(list, struct sr_result, mail);
             list = list->next;
             good += answer->error == SR_API_NONE;
             if (ret_index != NULL) {
                 *ret_index = answer->index;
             }
-            sr_answer_free(answer);
+            sr_result_free(answer);
             i++;
         }
     }

@@ -339,7 +339,7 @@ static void who_takes_nothing_is_not_sent_for_ever(void **state)
         test_wait_until(atomic_load(&server.ticks) > ticks + 5);
     }
     /* As much again may have been sent, and not been given back yet. */
-    assert_true(sr_gauge_read(&sr_rpc_metrics(server.rpc)->answer_bytes) <=
+    assert_true(sr_gauge_read(&sr_rpc_metrics(server.rpc)->response_bytes) <=
                 (int64_t)(2 * (SR_STREAM_BYTES_WAITING_MAX + 128 * 1024)));
     /* He takes some: it goes on. */
     char *chunk = NULL;

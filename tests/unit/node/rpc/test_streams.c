@@ -78,7 +78,7 @@ static void who_takes_nothing_is_not_sent_for_ever(void **state)
     while (atomic_load(&server.refused_sends) == 0) {
         test_client_pump(&client, 10);
     }
-    assert_true(sr_gauge_read(&sr_rpc_metrics(server.rpc)->answer_bytes) <=
+    assert_true(sr_gauge_read(&sr_rpc_metrics(server.rpc)->response_bytes) <=
                 (int64_t)(SR_STREAM_BYTES_WAITING_MAX + 128 * 1024));
     /* He takes some: it goes on where it was. */
     unsigned sent = atomic_load(&server.sends);

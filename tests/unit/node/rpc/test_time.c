@@ -356,16 +356,16 @@ static void answers_that_nobody_takes_make_room(void **state)
     answer_size = (size_t)10 * 1024 * 1024;
     begin_request(true);
     begin_message(1, 1);
-    assert_int_equal(sr_gauge_read(&rpc.metrics.answer_bytes), answer_size);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes), answer_size);
     uint64_t start_ns = sr_clock_monotonic_ns();
     tick_at(start_ns + 30 * SECOND_NS);
     assert_false(fake_stream.closed);
-    sr_gauge_add(&rpc.metrics.answer_bytes, (int64_t)SR_ANSWER_BYTES_MAX);
+    sr_gauge_add(&rpc.metrics.response_bytes, (int64_t)SR_RESPONSE_BYTES_TOTAL_MAX);
     for (uint64_t second = 31; second < 42; second++) {
         tick_at(start_ns + second * SECOND_NS);
     }
     assert_true(fake_stream.closed);
-    assert_int_equal(sr_gauge_read(&rpc.metrics.answer_bytes), SR_ANSWER_BYTES_MAX);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes), SR_RESPONSE_BYTES_TOTAL_MAX);
 }
 
 /* Small messages bypass flow control, so they are rejected far above the budget. */

@@ -93,17 +93,17 @@ static void large_answers_are_remembered_without_content(void **state)
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *request = put_request("k", "");
     request->prev_kv = true;
-    request->value.len = SR_REMEMBERED_ANSWER_BYTES_MAX;
+    request->value.len = SR_DEDUP_RESULT_BYTES_MAX;
     request->value.data = commands_alloc(request->value.len);
     applied(fixture, put(request));
     for (int way = FRESH; way < WAYS; way++) {
         uint64_t id = 300 + (uint64_t)way;
         int64_t first = applied(fixture, with_id(put(request), id));
-        assert_true(outcomes.list[0].body.size > SR_REMEMBERED_ANSWER_BYTES_MAX);
+        assert_true(outcomes.list[0].body.size > SR_DEDUP_RESULT_BYTES_MAX);
         let_happen(fixture, way);
         int64_t now = sr_store_revision(fixture->store);
         const struct sr_outcome *outcome = apply(fixture, with_id(put(request), id));
-        assert_int_equal(outcome->error, SR_API_ANSWER_FORGOTTEN);
+        assert_int_equal(outcome->error, SR_API_RESULT_NOT_STORED);
         assert_int_equal(outcome->revision, first);
         assert_int_equal(outcome->body.size, 0);
         assert_int_equal(sr_store_revision(fixture->store), now);
@@ -119,7 +119,7 @@ static void an_id_belongs_to_an_actor_and_a_kind(void **state)
     command->actor = other;
     assert_int_equal(applied(fixture, command), 3);
     assert_int_equal(applied(fixture, with_id(del(delete_request("k", "")), 1)), 4);
-    assert_int_equal(delete_answer()->deleted, 1);
+    assert_int_equal(delete_response()->deleted, 1);
     assert_int_equal(applied(fixture, with_id(txn(txn_request()), 1)), 4);
     assert_int_equal(sr_requests_count(fixture->store), 4);
     assert_int_equal(applied(fixture, with_id(put_text("k", "1"), 1)), 2);
@@ -150,7 +150,7 @@ static void answers_are_remembered_unasked(void **state)
     assert_null(apply(fixture, with_id(put(request), 1)));
     outcomes.unwanted = false;
     assert_int_equal(applied(fixture, with_id(put(request), 1)), 3);
-    assert_string_equal(pair_text(put_answer()->prev_kv), "k=before 2/2/1");
+    assert_string_equal(pair_text(put_response()->prev_kv), "k=before 2/2/1");
 }
 
 /* Nor does what is remembered depend on who waits, however near an answer is to the bound: one
@@ -165,7 +165,7 @@ static void the_bound_is_the_same_for_all(void **state)
     fixture_open(&unasked);
     for (uint64_t id = 0; id < SWEEP; id++) {
         Etcdserverpb__PutRequest *request = put_request("k", "");
-        request->value.len = SR_REMEMBERED_ANSWER_BYTES_MAX - SWEEP + (size_t)id;
+        request->value.len = SR_DEDUP_RESULT_BYTES_MAX - SWEEP + (size_t)id;
         request->value.data = commands_alloc(request->value.len);
         Etcdserverpb__TxnRequest *nested = then(txn_request(), op_range(range_request("k", "")));
         for (int level = 0; level < 100; level++) {
@@ -184,7 +184,7 @@ static void the_bound_is_the_same_for_all(void **state)
         assert_int_equal(apply(&unasked, read)->error, error);
         assert_int_equal(outcomes.list[0].body.size, size);
         kept += error == SR_API_NONE;
-        assert_true(error == SR_API_NONE || error == SR_API_ANSWER_FORGOTTEN);
+        assert_true(error == SR_API_NONE || error == SR_API_RESULT_NOT_STORED);
         sr_arena_reset(&commands_arena);
     }
     assert_true(kept > 0 && kept < SWEEP);

@@ -36,16 +36,16 @@ static void a_put_answers_with_the_pair_before(void **state)
     Etcdserverpb__PutRequest *request = put_request("k", "first");
     request->prev_kv = true;
     applied(fixture, put(request));
-    assert_null(put_answer()->header);
-    assert_null(put_answer()->prev_kv);
+    assert_null(put_response()->header);
+    assert_null(put_response()->prev_kv);
     request->value = data_of("second");
     applied(fixture, put(request));
-    assert_string_equal(pair_text(put_answer()->prev_kv), "k=first 2/2/1");
+    assert_string_equal(pair_text(put_response()->prev_kv), "k=first 2/2/1");
     applied(fixture, put_text("k", "third")); /* not asked for */
     assert_int_equal(outcomes.list[0].body.size, 0);
     applied(fixture, del(delete_request("k", "")));
     applied(fixture, put(request));
-    assert_null(put_answer()->prev_kv);
+    assert_null(put_response()->prev_kv);
 }
 
 static void a_put_may_keep_the_value(void **state)
@@ -57,7 +57,7 @@ static void a_put_may_keep_the_value(void **state)
     applied(fixture, put_text("k", "kept"));
     request->prev_kv = true;
     applied(fixture, put(request));
-    assert_string_equal(pair_text(put_answer()->prev_kv), "k=kept 2/2/1");
+    assert_string_equal(pair_text(put_response()->prev_kv), "k=kept 2/2/1");
     assert_string_equal(pair_of(fixture, "k"), "k=kept 2/3/2");
     request->value = data_of("v");
     apply_fails(fixture, put(request), SR_API_VALUE_PROVIDED);
@@ -99,7 +99,7 @@ static void keys_have_their_limit(void **state)
     assert_int_equal(read_range(fixture, range_request(longest, ""))->count, 0);
     assert_int_equal(read_range(fixture, range_request("a", longest))->count, 1);
     assert_int_equal(applied(fixture, del(delete_request("a", longest))), 3);
-    assert_int_equal(delete_answer()->deleted, 1);
+    assert_int_equal(delete_response()->deleted, 1);
 }
 
 static void three_keys(struct fixture *fixture)
@@ -115,17 +115,17 @@ static void a_delete_takes_an_interval(void **state)
     three_keys(fixture);
     apply_fails(fixture, del(delete_request("", "z")), SR_API_KEY_NOT_PROVIDED);
     assert_int_equal(applied(fixture, del(delete_request("b", "a"))), 4); /* empty */
-    assert_int_equal(delete_answer()->deleted, 0);
+    assert_int_equal(delete_response()->deleted, 0);
     assert_int_equal(applied(fixture, del(delete_request("b", "b"))), 4);
     assert_int_equal(applied(fixture, del(delete_request("a", "c"))), 5);
-    assert_int_equal(delete_answer()->deleted, 2);
-    assert_int_equal(delete_answer()->n_prev_kvs, 0);
+    assert_int_equal(delete_response()->deleted, 2);
+    assert_int_equal(delete_response()->n_prev_kvs, 0);
     assert_int_equal(read_range(fixture, range_request("a", "z"))->count, 1);
     assert_int_equal(applied(fixture, del(delete_request("a", "c"))), 5); /* gone already */
     Etcdserverpb__DeleteRangeRequest *request = delete_request("b", "");
     request->range_end = no_end();
     assert_int_equal(applied(fixture, del(request)), 6);
-    assert_int_equal(delete_answer()->deleted, 1);
+    assert_int_equal(delete_response()->deleted, 1);
     assert_int_equal(read_range(fixture, range_request("a", "z"))->count, 0);
 }
 
@@ -136,7 +136,7 @@ static void a_delete_answers_with_the_pairs_before(void **state)
     Etcdserverpb__DeleteRangeRequest *request = delete_request("a", "c");
     request->prev_kv = true;
     applied(fixture, del(request));
-    const Etcdserverpb__DeleteRangeResponse *response = delete_answer();
+    const Etcdserverpb__DeleteRangeResponse *response = delete_response();
     assert_null(response->header);
     assert_int_equal(response->deleted, 2);
     assert_int_equal(response->n_prev_kvs, 2);
@@ -145,9 +145,9 @@ static void a_delete_answers_with_the_pairs_before(void **state)
     request = delete_request("c", "");
     request->prev_kv = true;
     applied(fixture, del(request));
-    assert_string_equal(pair_text(delete_answer()->prev_kvs[0]), "c=3 4/4/1");
+    assert_string_equal(pair_text(delete_response()->prev_kvs[0]), "c=3 4/4/1");
     applied(fixture, del(request));
-    assert_int_equal(delete_answer()->n_prev_kvs, 0);
+    assert_int_equal(delete_response()->n_prev_kvs, 0);
 }
 
 /* More than is collected at a time, from memory and disk, in one revision. */
@@ -165,7 +165,7 @@ static void a_large_delete_is_one_revision(void **state)
     Etcdserverpb__DeleteRangeRequest *request = delete_request("key-00100", "key-01100");
     request->prev_kv = true;
     assert_int_equal(applied(fixture, del(request)), 1202);
-    const Etcdserverpb__DeleteRangeResponse *response = delete_answer();
+    const Etcdserverpb__DeleteRangeResponse *response = delete_response();
     assert_int_equal(response->deleted, 1000);
     assert_int_equal(response->n_prev_kvs, 1000);
     for (int i = 0; i < 1000; i++) {

@@ -67,7 +67,7 @@ static void a_member_is_added_in_its_place(void **state)
     applied(fixture, init_members(2, ends));
     applied(fixture, add_member(vacant(5, true)));
     Etcdserverpb__MemberAddResponse *response =
-        answer(&outcomes.list[0].body, &etcdserverpb__member_add_response__descriptor);
+        unpack_response(&outcomes.list[0].body, &etcdserverpb__member_add_response__descriptor);
     assert_int_equal(response->member->id, 5);
     assert_string_equal(response->member->name, "");
     assert_string_equal(response->member->peerurls[0], "https://n5.example:2380");
@@ -87,7 +87,7 @@ static void a_prepared_place_has_no_name_for_clients_until_it_is_taken(void **st
     applied(fixture, init_voters(3));
     applied(fixture, add_member(place));
     Etcdserverpb__MemberAddResponse *response =
-        answer(&outcomes.list[0].body, &etcdserverpb__member_add_response__descriptor);
+        unpack_response(&outcomes.list[0].body, &etcdserverpb__member_add_response__descriptor);
     assert_string_equal(response->member->name, "");
     assert_int_equal(response->member->n_clienturls, 0);
     assert_record(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 n4/d V0 token");
@@ -185,7 +185,7 @@ static void the_last_voter_stays(void **state)
     applied(fixture, promote_member(4));
     applied(fixture, remove_member(2));
     Etcdserverpb__MemberRemoveResponse *response =
-        answer(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
+        unpack_response(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
     assert_int_equal(response->n_members, 1);
     assert_int_equal(response->members[0]->id, 4);
     assert_record(fixture, "epoch 5: 4 ?/? V0; removed 1 2");
@@ -200,7 +200,7 @@ static void promotion_is_for_learners(void **state)
     applied(fixture, add_member(vacant(4, false)));
     applied(fixture, promote_member(4));
     Etcdserverpb__MemberPromoteResponse *response =
-        answer(&outcomes.list[0].body, &etcdserverpb__member_promote_response__descriptor);
+        unpack_response(&outcomes.list[0].body, &etcdserverpb__member_promote_response__descriptor);
     assert_false(response->members[1]->islearner);
     apply_fails(fixture, promote_member(4), SR_API_NOT_A_LEARNER);
 }
@@ -214,7 +214,7 @@ static void an_address_is_changed(void **state)
     apply_fails(fixture, update_member(1, "n2.example:2380"), SR_API_PEER_URL_EXISTS);
     applied(fixture, update_member(1, "[fd00::1]:2380"));
     Etcdserverpb__MemberUpdateResponse *response =
-        answer(&outcomes.list[0].body, &etcdserverpb__member_update_response__descriptor);
+        unpack_response(&outcomes.list[0].body, &etcdserverpb__member_update_response__descriptor);
     assert_string_equal(response->members[0]->peerurls[0], "https://[fd00::1]:2380");
     assert_true(sr_store_cluster_epoch(fixture->store) == 2);
     applied(fixture, update_member(1, "[fd00::1]:2380"));
@@ -298,7 +298,7 @@ static void who_leaves_can_still_be_found(void **state)
     applied(fixture, remove_and_keep(3));
     assert_int_equal(sr_store_cluster_level(fixture->store), 4);
     Etcdserverpb__MemberRemoveResponse *response =
-        answer(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
+        unpack_response(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
     assert_int_equal(response->n_members, 1);
     fixture_flush(fixture);
     fixture_reopen(fixture);
@@ -349,7 +349,7 @@ static void old_removed_ids_make_room(void **state)
 
 static const Etcdserverpb__AlarmResponse *alarms_answered(void)
 {
-    return answer(&outcomes.list[0].body, &etcdserverpb__alarm_response__descriptor);
+    return unpack_response(&outcomes.list[0].body, &etcdserverpb__alarm_response__descriptor);
 }
 
 static void alarms_are_raised_and_cleared(void **state)

@@ -63,7 +63,7 @@ static void test_a_hidden_subject_is_absent_until_it_is_canceled(void **state)
         assert_int_equal(count_at(fixture, 2), 1);
         assert_string_equal(events(fixture), "+p/2/@2 +p/10/@3 -p/3/@4 -p/1/@5 ");
         applied(fixture, sealed(fixture, swap("p/1/", "v", "x")));
-        assert_false(txn_answer()->succeeded);
+        assert_false(txn_response()->succeeded);
         apply_fails(fixture, sealed(fixture, put_text("p/1/new", "v")), SR_API_SUBJECT_HIDDEN);
         fixture_flush(fixture);
         fixture_reopen(fixture);
@@ -71,7 +71,7 @@ static void test_a_hidden_subject_is_absent_until_it_is_canceled(void **state)
     Etcdserverpb__DeleteRangeRequest *all = delete_request("p", "q");
     all->prev_kv = true;
     applied(fixture, del(all));
-    assert_int_equal(delete_answer()->n_prev_kvs, 2);
+    assert_int_equal(delete_response()->n_prev_kvs, 2);
     applied(fixture, cancel("p/1/"));
     assert_string_equal(events(fixture),
                         "+p/1/@2 +p/2/@2 +p/10/@3 -p/3/@4 +p/1/@5 -p/10/@6 -p/2/@6 +p/1/@7 ");
@@ -148,7 +148,7 @@ static void test_a_sorted_read_survives_a_request_between_its_slices(void **stat
         }
         fixture_ok(status, &err);
         sr_range_pack(range, &body);
-        Etcdserverpb__RangeResponse *got = answer(&body, &etcdserverpb__range_response__descriptor);
+        Etcdserverpb__RangeResponse *got = unpack_response(&body, &etcdserverpb__range_response__descriptor);
         assert_int_equal(got->n_kvs, 1);
         assert_true(revision > 0 || got->count == 1);
         sr_buf_close(&body);

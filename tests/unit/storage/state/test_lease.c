@@ -41,7 +41,7 @@ static void a_lease_takes_its_keys_along(void **state)
     apply_fails(fixture, under(put_text("a", "1"), 7), SR_API_LEASE_NOT_FOUND);
     assert_int_equal(applied(fixture, grant(7, 60)), 1); /* makes no revision */
     const Etcdserverpb__LeaseGrantResponse *granted =
-        answer(&outcomes.list[0].body, &etcdserverpb__lease_grant_response__descriptor);
+        unpack_response(&outcomes.list[0].body, &etcdserverpb__lease_grant_response__descriptor);
     assert_int_equal(granted->id, 7);
     assert_int_equal(granted->ttl, 60);
     apply_fails(fixture, grant(7, 60), SR_API_LEASE_EXISTS);

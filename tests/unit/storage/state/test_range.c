@@ -292,7 +292,7 @@ static const char *finish(struct fixture *fixture, struct sr_range *range)
     }
     assert_int_equal(rc, SR_OK);
     sr_range_pack(range, &body);
-    const char *text = keys_text(answer(&body, &etcdserverpb__range_response__descriptor));
+    const char *text = keys_text(unpack_response(&body, &etcdserverpb__range_response__descriptor));
     sr_buf_close(&body);
     return text;
 }
@@ -374,7 +374,7 @@ static void slices_of_the_past(void **state)
     struct sr_buf body = {0};
     sr_range_pack(range, &body);
     const Etcdserverpb__RangeResponse *response =
-        answer(&body, &etcdserverpb__range_response__descriptor);
+        unpack_response(&body, &etcdserverpb__range_response__descriptor);
     assert_int_equal(response->count, 4);
     assert_int_equal(response->n_kvs, 4);
     sr_buf_close(&body);

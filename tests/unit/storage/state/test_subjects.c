@@ -136,7 +136,7 @@ static void test_a_value_that_does_not_open_stops_no_node(void **state)
     lie->put->value.data[0] ^= 1;
     applied(fixture, lie);
     applied(fixture, sealed(fixture, swap("p/1/", "w", "x")));
-    assert_false(txn_answer()->succeeded);
+    assert_false(txn_response()->succeeded);
     struct sr_range *range = sr_range_new(request);
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
     assert_int_equal(sr_range_step(range, view, 10, &error, &err), SR_KEY);
@@ -167,7 +167,7 @@ static void test_a_read_sees_all_of_a_subject_or_nothing(void **state)
         while (sr_range_step(ranges[i], views[i], 10, &error, &err) == SR_AGAIN) {
         }
         sr_range_pack(ranges[i], &body);
-        Etcdserverpb__RangeResponse *got = answer(&body, &etcdserverpb__range_response__descriptor);
+        Etcdserverpb__RangeResponse *got = unpack_response(&body, &etcdserverpb__range_response__descriptor);
         assert_int_equal(got->n_kvs, i == 0 ? 3 : 1);
         assert_int_equal(got->count, got->n_kvs);
         sr_buf_close(&body);

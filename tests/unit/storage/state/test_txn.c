@@ -20,7 +20,7 @@ static bool holds(struct fixture *fixture, Etcdserverpb__Compare *compare)
     const Etcdserverpb__TxnRequest *request = when(txn_request(), compare);
     int64_t revision = sr_store_revision(fixture->store);
     assert_int_equal(applied(fixture, txn(when(txn_request(), compare))), revision);
-    bool by_log = txn_answer()->succeeded;
+    bool by_log = txn_response()->succeeded;
     for (size_t slice = 1; slice < 1000; slice *= 10) {
         Etcdserverpb__TxnResponse *response = NULL;
         int64_t read_revision = 0;
@@ -157,11 +157,11 @@ static void all_compares_must_hold(void **state)
     then(request, op_put(put_request("done", "yes")));
     otherwise(request, op_put(put_request("done", "no")));
     assert_int_equal(applied(fixture, txn(request)), 3);
-    assert_true(txn_answer()->succeeded);
+    assert_true(txn_response()->succeeded);
     assert_string_equal(pair_of(fixture, "done"), "done=yes 3/3/1");
     when(request, compare_number("missing", VERSION, GREATER, 0));
     assert_int_equal(applied(fixture, txn(request)), 4);
-    assert_false(txn_answer()->succeeded);
+    assert_false(txn_response()->succeeded);
     assert_string_equal(pair_of(fixture, "done"), "done=no 3/4/2");
 }
 
@@ -189,7 +189,7 @@ static void operations_run_in_order(void **state)
     then(request, op_txn(inner));
     then(request, op_delete(delete_request("zz", "")));
     assert_int_equal(applied(fixture, txn(request)), 3);
-    const Etcdserverpb__TxnResponse *response = txn_answer();
+    const Etcdserverpb__TxnResponse *response = txn_response();
     assert_null(response->header);
     assert_true(response->succeeded);
     assert_int_equal(response->n_responses, 7);
@@ -225,7 +225,7 @@ static void deletes_inside(void **state)
     then(request, op_delete(all));
     then(request, op_range(range_request("a", "z")));
     assert_int_equal(applied(fixture, txn(request)), 4);
-    const Etcdserverpb__TxnResponse *response = txn_answer();
+    const Etcdserverpb__TxnResponse *response = txn_response();
     assert_int_equal(response->responses[0]->response_delete_range->deleted, 1);
     assert_int_equal(response->responses[1]->response_delete_range->deleted, 1);
     assert_string_equal(pair_text(response->responses[1]->response_delete_range->prev_kvs[0]),
@@ -300,14 +300,14 @@ static void revisions_of_ranges_inside(void **state)
     then(request, op_range(old));
     then(request, op_range(before));
     assert_int_equal(applied(fixture, txn(request)), 4);
-    const Etcdserverpb__TxnResponse *response = txn_answer();
+    const Etcdserverpb__TxnResponse *response = txn_response();
     assert_int_equal(range_revision(response->responses[1]), 4);
     assert_string_equal(pair_text(response->responses[1]->response_range->kvs[0]), "k=1 2/2/1");
     assert_string_equal(pair_text(response->responses[2]->response_range->kvs[0]), "k=2 2/3/2");
     Etcdserverpb__RangeRequest *negative = range_request("k", "");
     negative->revision = -1;
     assert_int_equal(applied(fixture, txn(then(txn_request(), op_range(negative)))), 4);
-    assert_string_equal(pair_text(txn_answer()->responses[0]->response_range->kvs[0]), "k=3 2/4/3");
+    assert_string_equal(pair_text(txn_response()->responses[0]->response_range->kvs[0]), "k=3 2/4/3");
     applied(fixture, compact(3));
     apply_fails(fixture, txn(then(txn_request(), op_range(old))), SR_API_COMPACTED);
     apply_fails(fixture, txn(then(txn_request(), op_range(negative))), SR_API_COMPACTED);
@@ -336,7 +336,7 @@ static void reading_transactions_need_no_log(void **state)
     assert_int_equal(sr_txn_read_header_revision(read), 2);
     sr_txn_read_pack(read, &body);
     const Etcdserverpb__TxnResponse *response =
-        answer(&body, &etcdserverpb__txn_response__descriptor);
+        unpack_response(&body, &etcdserverpb__txn_response__descriptor);
     assert_true(response->succeeded);
     assert_int_equal(range_revision(response->responses[0]), 2);
     assert_string_equal(pair_text(response->responses[1]->response_range->kvs[0]), "k=v 2/2/1");
@@ -379,7 +379,7 @@ static void a_reading_transaction_is_overtaken_by_compaction(void **state)
     struct sr_buf body = {0};
     sr_txn_read_pack(read, &body);
     const Etcdserverpb__TxnResponse *response =
-        answer(&body, &etcdserverpb__txn_response__descriptor);
+        unpack_response(&body, &etcdserverpb__txn_response__descriptor);
     assert_int_equal(response->n_responses, 2);
     assert_string_equal(pair_text(response->responses[0]->response_range->kvs[0]), "a=2 2/4/2");
     assert_string_equal(pair_text(response->responses[1]->response_range->kvs[0]), "b=2 3/5/2");
@@ -403,7 +403,7 @@ static void answers_of_any_size_and_depth_are_well_formed(void **state)
             nested = then(txn_request(), op_txn(nested));
         }
         applied(fixture, txn(nested));
-        const Etcdserverpb__TxnResponse *response = txn_answer();
+        const Etcdserverpb__TxnResponse *response = txn_response();
         for (int level = 0; level < 100; level++) {
             assert_int_equal(response->n_responses, 1);
             response = response->responses[0]->response_txn;
@@ -439,7 +439,7 @@ static void answers_have_their_limit(void **state)
     then(writes, op_put(put_request("last", "1")));
     for (int retry = 0; retry < 2; retry++) {
         const struct sr_outcome *outcome = apply(fixture, with_id(txn(writes), 1));
-        assert_int_equal(outcome->error, SR_API_ANSWER_FORGOTTEN);
+        assert_int_equal(outcome->error, SR_API_RESULT_NOT_STORED);
         assert_int_equal(outcome->revision, 22);
         assert_int_equal(outcome->body.size, 0);
         assert_string_equal(pair_of(fixture, "last"), "last=1 22/22/1");
@@ -514,7 +514,7 @@ static void deletes_count_where_they_overlap(void **state)
     then(once, op_delete(delete_request("k", "kf")));
     then(once, op_delete(delete_request("kf", "l")));
     assert_int_equal(apply_within(fixture, once, 1)->error, SR_API_NONE);
-    assert_int_equal(txn_answer()->responses[1]->response_delete_range->deleted, 5);
+    assert_int_equal(txn_response()->responses[1]->response_delete_range->deleted, 5);
 }
 
 int main(void)

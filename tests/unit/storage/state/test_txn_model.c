@@ -356,7 +356,7 @@ static void check_command(struct fixture *fixture, const Strongroom__Command *co
     errors_seen[error]++;
     if (error == SR_API_NONE && command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
         actual.size = 0;
-        say_txn(&actual, txn_answer());
+        say_txn(&actual, txn_response());
         assert_string_equal(actual.text, expected.text);
     }
 }
