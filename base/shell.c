@@ -49,7 +49,7 @@ static int spawn(const char *command, int output, pid_t *ret, struct sr_err *err
     posix_spawn_file_actions_destroy(&actions);
     sr_free(text);
     if (number != 0) {
-        return sr_err_errno(err, sr_err_is_shortage(number) ? SR_AGAIN : SR_REFUSED, number,
+        return sr_err_errno(err, sr_err_is_shortage(number) ? SR_AGAIN : SR_REJECTED, number,
                             "start the command");
     }
     return SR_OK;
@@ -113,13 +113,13 @@ static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool
         return status;
     }
     if (ended < 0) {
-        return sr_err_errno(err, SR_REFUSED, errno, "command");
+        return sr_err_errno(err, SR_REJECTED, errno, "command");
     }
     if (WIFSIGNALED(how)) {
-        return sr_err_set(err, SR_REFUSED, "the command died of signal %d", WTERMSIG(how));
+        return sr_err_set(err, SR_REJECTED, "the command died of signal %d", WTERMSIG(how));
     }
     if (WEXITSTATUS(how) != 0) {
-        return sr_err_set(err, SR_REFUSED, "the command failed with exit code %d",
+        return sr_err_set(err, SR_REJECTED, "the command failed with exit code %d",
                           WEXITSTATUS(how));
     }
     return SR_OK;
@@ -132,7 +132,7 @@ int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, 
     int ends[2];
     pid_t child = 0;
     if (pipe2(ends, O_CLOEXEC) != 0) {
-        return sr_err_errno(err, sr_err_is_shortage(errno) ? SR_AGAIN : SR_REFUSED, errno,
+        return sr_err_errno(err, sr_err_is_shortage(errno) ? SR_AGAIN : SR_REJECTED, errno,
                             "command");
     }
     int status = spawn(command, ends[1], &child, err);

@@ -18,7 +18,7 @@
 /* Blocks until sr_datadir_open can open or initialize the data directory. Returns at once unless
  * this is an initial member with an empty one. Meanwhile the admin port reports why the node waits.
  * Next to an existing cluster, it waits until *@stop becomes true (SR_CLOSED, without @err). Also
- * SR_REFUSED (the directory is in use), SR_CORRUPT, SR_IO, SR_NO_SPACE, and errors of the ports. */
+ * SR_REJECTED (the directory is in use), SR_CORRUPT, SR_IO, SR_NO_SPACE, and errors of the ports. */
 int sr_bootstrap(const struct sr_config *config, const atomic_bool *stop, struct sr_err *err);
 
 #endif

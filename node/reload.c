@@ -160,7 +160,7 @@ static void tell(int status, const struct sr_config_changes *changes, const stru
 {
     char taken[LIST_BYTES];
     char left[LIST_BYTES];
-    results.is_refused = status != SR_OK;
+    results.is_rejected = status != SR_OK;
     if (status != SR_OK) {
         sr_log(SR_LOG_ERROR, "node", "reload refused, nothing has changed", "reason=\"%s\"",
                err->text);

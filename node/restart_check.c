@@ -53,7 +53,7 @@ static bool check_data(struct sr_restart_check *check, struct sr_err *finding)
     status = status == SR_OK ? sr_store_verify_file(options->store, &err) : status;
     status = status == SR_OK ? sr_datadir_verify(options->dir, options->config, &err) : status;
     /* A lost lock may be the first sign that the directory is being deleted. */
-    bool has_lost_lock = status == SR_REFUSED;
+    bool has_lost_lock = status == SR_REJECTED;
     if (status == SR_CORRUPT || (has_lost_lock && check->had_lost_lock)) {
         sr_err_prefix(&err, "data_dir changed while the node was running");
         options->on_failure(options->arg, &err);

@@ -30,7 +30,7 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
     if (level >= needed) {
         return SR_OK;
     }
-    return sr_err_set(err, SR_REFUSED, "cluster.feature_level is %u, but the cluster acts at %u",
+    return sr_err_set(err, SR_REJECTED, "cluster.feature_level is %u, but the cluster acts at %u",
                       level, needed);
 }
 

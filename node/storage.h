@@ -18,7 +18,7 @@ struct sr_storage {
 };
 
 /* @dir is open. What a snapshot or a restore has left for the next start is put into place first.
- * SR_REFUSED: the cluster acts at a higher feature level than the configuration allows. Otherwise
+ * SR_REJECTED: the cluster acts at a higher feature level than the configuration allows. Otherwise
  * the errors of sr_install, sr_store_open and sr_raftlog_open. */
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err);

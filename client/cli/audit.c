@@ -151,7 +151,7 @@ static int take_option(struct audit *audit, int option, char *value)
         query->operation = value;
         break;
     case 'r':
-        query->only_refused = true;
+        query->only_denied = true;
         break;
     case 'f':
         audit->signed_by = value;

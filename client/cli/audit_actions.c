@@ -34,7 +34,7 @@ int audit_fail(const struct audit *audit)
     case SR_AGAIN:
         advice = "run it again";
         break;
-    case SR_REFUSED:
+    case SR_REJECTED:
         advice = audit->remote.advice != NULL ? audit->remote.advice
                                               : "look at `strongroom status`, and try again";
         break;

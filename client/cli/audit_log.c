@@ -34,7 +34,7 @@ static void *ask(struct sr_remote *remote, const char *method, const ProtobufCMe
     if (response == NULL) {
         err->status = code == SR_GRPC_DATA_LOSS ? SR_CORRUPT
                       : code == SR_GRPC_ABORTED ? SR_AGAIN
-                                                : SR_REFUSED;
+                                                : SR_REJECTED;
     }
     return response;
 }
@@ -159,7 +159,7 @@ int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struc
             &etcdserverpb__member_list_response__descriptor, err);
     size_t before = log->count;
     int status =
-        response == NULL ? err->status : sr_err_set(err, SR_REFUSED, "no member has an address");
+        response == NULL ? err->status : sr_err_set(err, SR_REJECTED, "no member has an address");
     log->unreached = json_array();
     for (size_t i = 0; response != NULL && status != SR_CORRUPT && i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];

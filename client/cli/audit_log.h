@@ -59,7 +59,7 @@ struct audit_query {
     const char *key;
     bool is_prefix;
     const char *operation; /* "auth.login", or all of "auth" */
-    bool only_refused;
+    bool only_denied;
     uint64_t since_ms;
     uint64_t until_ms;
 };

@@ -38,7 +38,7 @@ bool audit_query_matches(const struct audit_query *query, const struct sr_audit_
             says(entry, SR_AUDIT_ACTOR, query->user)) &&
            (query->operation == NULL ||
             is_operation(entry->fields[SR_AUDIT_OPERATION], query->operation)) &&
-           !(query->only_refused &&
+           !(query->only_denied &&
              (says(entry, SR_AUDIT_OUTCOME, "ok") || says(entry, SR_AUDIT_OUTCOME, "admitted"))) &&
            (query->key == NULL || sr_audit_keys_touch(entry->fields[SR_AUDIT_KEYS],
                                                       sr_bytes_of(query->key), query->is_prefix));

@@ -144,5 +144,5 @@ int debug_page(const struct sr_config *config, const struct sr_config_tls *ours,
     if (code != CURLE_OK) {
         return sr_err_set(err, SR_IO, "%s: %s", url, curl_easy_strerror(code));
     }
-    return http == 200 ? SR_OK : sr_err_set(err, SR_REFUSED, "%s: HTTP status %ld", url, http);
+    return http == 200 ? SR_OK : sr_err_set(err, SR_REJECTED, "%s: HTTP status %ld", url, http);
 }

@@ -16,7 +16,7 @@ static const struct {
     [EVIDENCE_RECORD] = {"Calls", {0}},
     [EVIDENCE_POLICY_EXTENDED] = {"Additions to the policy", {.operation = "audit.extend"}},
     [EVIDENCE_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.adopt"}},
-    [EVIDENCE_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_refused = true}},
+    [EVIDENCE_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
     [EVIDENCE_UNRECORDED] = {"Refusals that were only counted", {.operation = "audit.left_out"}},
     [EVIDENCE_NODE_KEYS] = {"Changes of keys, and refused calls", {.operation = "keys"}},
     [EVIDENCE_ARCHIVE_KEYS] = {"Changes of the archive secret", {.operation = "offsite.reseal"}},
@@ -118,7 +118,7 @@ void evidence_entries(struct evidence *evidence, enum evidence_topic topic)
     if (query.key != NULL) {
         add_option(&command, query.is_prefix ? " --prefix" : " --key", query.key);
     } else if (query.operation != NULL) {
-        add_option(&command, query.only_refused ? " --refused --operation" : " --operation",
+        add_option(&command, query.only_denied ? " --refused --operation" : " --operation",
                    query.operation);
     }
     if (query.since_ms != 0) {

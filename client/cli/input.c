@@ -49,7 +49,7 @@ int input_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", path);
 }
 
-static int refuse_length(struct sr_err *err)
+static int reject_length(struct sr_err *err)
 {
     return sr_err_set(err, SR_INVALID, "the password has more than %d bytes",
                       INPUT_PASSWORD_BYTES - 1);
@@ -67,7 +67,7 @@ static int read_line(int fd, char *ret, struct sr_err *err)
             return at > 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the password is empty");
         }
     }
-    return refuse_length(err);
+    return reject_length(err);
 }
 
 /* While the echo is off, these signals only end the wait, so that the terminal gets it back. */
@@ -106,7 +106,7 @@ int input_password(const char *path, const char *variable, const char *prompt,
 {
     const char *given = path != NULL || variable == NULL ? NULL : getenv(variable);
     if (given != NULL && *given != 0) {
-        return memccpy(ret, given, 0, INPUT_PASSWORD_BYTES) != NULL ? SR_OK : refuse_length(err);
+        return memccpy(ret, given, 0, INPUT_PASSWORD_BYTES) != NULL ? SR_OK : reject_length(err);
     }
     int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : open("/dev/tty", O_RDWR | O_CLOEXEC);
     if (fd < 0) {

@@ -73,7 +73,7 @@ static int check_stopped(struct rebuild *rebuild)
     }
     int failed = flock(fd, LOCK_EX | LOCK_NB) != 0;
     close(fd);
-    return failed ? sr_err_set(&rebuild->err, SR_REFUSED,
+    return failed ? sr_err_set(&rebuild->err, SR_REJECTED,
                                "%s: strongroomd still runs on it: stop it first",
                                rebuild->config->data_dir)
                   : SR_OK;
@@ -87,7 +87,7 @@ static int check_not_last_copy(struct rebuild *rebuild)
     if (rebuild->force || access(path, F_OK) != 0) {
         return SR_OK;
     }
-    return sr_err_set(&rebuild->err, SR_REFUSED,
+    return sr_err_set(&rebuild->err, SR_REJECTED,
                       "data_dir %s may hold the last copy of acknowledged writes (%s says "
                       "why): see docs/operations/diverged.md first",
                       rebuild->config->data_dir, path);
@@ -161,7 +161,7 @@ static const Members *await_down(struct rebuild *rebuild, const Members *members
 static int check_is_down(struct rebuild *rebuild, const Members *members, const Member *old)
 {
     if (members->has_progress && old->up && !rebuild->force) {
-        return sr_err_set(&rebuild->err, SR_REFUSED,
+        return sr_err_set(&rebuild->err, SR_REJECTED,
                           "%s: the leader still talks to %s (%" PRIx64 "): it runs, perhaps on "
                           "another machine; stop it first",
                           rebuild->remote.last_endpoint, old->name, old->id);
@@ -218,7 +218,7 @@ static int replace_member(struct rebuild *rebuild, const Members *members, const
     }
     const Strongroom__V1__MemberAddResponse *response = add_new(rebuild, old);
     if (response == NULL) {
-        return SR_REFUSED;
+        return SR_REJECTED;
     }
     int status = move_aside(rebuild);
     if (status != SR_OK) {
@@ -258,7 +258,7 @@ static int rebuild_node(struct rebuild *rebuild)
     }
     const Members *members = members_fetch(&rebuild->remote, &rebuild->err);
     if (members != NULL && rebuild->remote.is_guessed && !is_ours(config->cluster.join, members)) {
-        sr_err_set(&rebuild->err, SR_REFUSED, "%s: its cluster has none of cluster.join.peers",
+        sr_err_set(&rebuild->err, SR_REJECTED, "%s: its cluster has none of cluster.join.peers",
                    rebuild->remote.last_endpoint);
         members = NULL;
     }
@@ -266,7 +266,7 @@ static int rebuild_node(struct rebuild *rebuild)
         if (rebuild->remote.is_guessed) {
             rebuild->remote.advice = "name a member that runs with --endpoints";
         }
-        return SR_REFUSED;
+        return SR_REJECTED;
     }
     if (rebuild->remote.is_guessed) { /* the other guesses may be of another cluster */
         char *confirmed = sr_strdup(rebuild->remote.last_endpoint);
@@ -275,7 +275,7 @@ static int rebuild_node(struct rebuild *rebuild)
     }
     members = rebuild->force ? members : await_down(rebuild, members);
     if (members == NULL) {
-        return SR_REFUSED;
+        return SR_REJECTED;
     }
     return replace_member(rebuild, members, members_find(members, rebuild->self->name));
 }

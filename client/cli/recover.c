@@ -147,7 +147,7 @@ static int check_dead(struct recover *recover)
         print_line("going on, as --i-know-they-are-gone was given");
         return SR_OK;
     }
-    return sr_err_set(&recover->err, SR_REFUSED,
+    return sr_err_set(&recover->err, SR_REJECTED,
                       "the old cluster may be alive: start its nodes, or make sure that none of "
                       "them can ever run again and say --i-know-they-are-gone");
 }

@@ -121,7 +121,7 @@ static void append_error(struct sr_err *err, const struct sr_remote *remote,
              named != NULL ? "" : remote->last_endpoint, named != NULL ? "" : ": ",
              named != NULL ? named : result->message, code,
              remote->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)" : "");
-    err->status = SR_REFUSED;
+    err->status = SR_REJECTED;
 }
 
 /* ---- Calls ---- */

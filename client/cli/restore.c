@@ -151,7 +151,7 @@ static int lock_work_dir(struct restore *restore)
     }
     close(restore->lock_fd);
     restore->lock_fd = -1; /* so that unlock_work_dir does not remove the lock of another */
-    return sr_err_set(err, SR_REFUSED, "another restore works in %s", restore->place.work);
+    return sr_err_set(err, SR_REJECTED, "another restore works in %s", restore->place.work);
 }
 
 /* Keep what was fetched for the next attempt, and remove the directory if it is empty. */

@@ -37,7 +37,7 @@ const char source_help[] =
 
 /* ---- Options ---- */
 
-static int refuse_option(const struct source *source, const char *option, const char *value,
+static int reject_option(const struct source *source, const char *option, const char *value,
                          const char *what)
 {
     fprintf(stderr, "strongroom %s: --%s %s: %s\n", source->command, option, value, what);
@@ -52,7 +52,7 @@ static int parse_cluster_id(struct source *source, const char *value)
     unsigned long long id = strtoull(value, &end, 16);
     if (errno != 0 || *end != '\0' || id == 0 ||
         strspn(value, "0123456789abcdefABCDEF") != strlen(value)) {
-        return refuse_option(source, "cluster", value, "this must be up to 16 hexadecimal digits");
+        return reject_option(source, "cluster", value, "this must be up to 16 hexadecimal digits");
     }
     source->cluster_id = id;
     return 1;
@@ -99,7 +99,7 @@ int source_parse_option(struct source *source, int option, const char *value)
     case SOURCE_KEYS_SIGNED_BY:
     case SOURCE_SIGNED_BY:
         if (!sr_is_fingerprint(value)) {
-            return refuse_option(source,
+            return reject_option(source,
                                  option == SOURCE_SIGNED_BY ? "signed-by" : "keys-signed-by", value,
                                  "this must be SHA256: and 64 hexadecimal digits");
         }

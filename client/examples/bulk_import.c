@@ -69,11 +69,11 @@ static void begin_put(struct import *import, size_t line, const char *text, size
     const struct strongroom_bytes key = {text, (size_t)(tab - text)};
     const struct strongroom_bytes value = {tab + 1, size - key.size - 1};
     const struct strongroom_options options = {.done = on_put, .arg = put};
-    const struct strongroom_result *refusal;
+    const struct strongroom_result *rejection;
     import->under_way++;
-    if (strongroom_put(import->client, key, value, &options, &refusal) != STRONGROOM_OK) {
-        on_put(put, refusal); /* the call has not begun, so the library will not do this */
-        strongroom_result_free(refusal);
+    if (strongroom_put(import->client, key, value, &options, &rejection) != STRONGROOM_OK) {
+        on_put(put, rejection); /* the call has not begun, so the library will not do this */
+        strongroom_result_free(rejection);
     }
 }
 

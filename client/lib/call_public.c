@@ -40,12 +40,12 @@ struct call *call_begin(struct strongroom *client, const struct strongroom_optio
     client_lock(client);
     client_read_clock(client);
     if (client->is_shut_down || client->call_count >= client->calls_max) {
-        client->refusal = client->is_shut_down ? STRONGROOM_CANCELLED : STRONGROOM_LIMIT;
+        client->rejection = client->is_shut_down ? STRONGROOM_CANCELLED : STRONGROOM_LIMIT;
         return NULL;
     }
     struct call *call = call_new(client, NULL);
-    client->refusal = call == NULL ? STRONGROOM_NO_MEMORY : take_options(call, *options);
-    if (client->refusal != STRONGROOM_OK) {
+    client->rejection = call == NULL ? STRONGROOM_NO_MEMORY : take_options(call, *options);
+    if (client->rejection != STRONGROOM_OK) {
         call_drop(call);
         return NULL;
     }
@@ -57,7 +57,7 @@ enum strongroom_code call_run(struct strongroom *client, struct call *call,
                               const struct strongroom_result **ret)
 {
     if (call == NULL) {
-        enum strongroom_code code = client == NULL ? STRONGROOM_INVALID : client->refusal;
+        enum strongroom_code code = client == NULL ? STRONGROOM_INVALID : client->rejection;
         if (client != NULL) {
             client_unlock(client);
         }

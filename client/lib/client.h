@@ -70,7 +70,7 @@ struct strongroom {
     struct sr_list spare;       /* kept for their memory */
     size_t spare_count;
     size_t call_count;            /* the user's that are under way */
-    enum strongroom_code refusal; /* why call_begin gave NULL */
+    enum strongroom_code rejection; /* why call_begin gave NULL */
     uint64_t next_id;
     size_t stream_count;
     struct sr_list contenders; /* asynchronous updates that have met a conflict (records.c) */

@@ -100,7 +100,7 @@ static void end_attempt(struct endpoint *endpoint, struct call *call, uint32_t h
         if (!attempt->has_message) {
             snprintf(call->message, sizeof(call->message), "gRPC status %d", attempt->grpc_code);
         }
-        retry_refused(call);
+        retry_rejected(call);
     } else if (attempt->grpc_code == 0 &&
                (call_has(call, CALL_STREAM) || has_one_message(&call->response_buf))) {
         call_finish(call);

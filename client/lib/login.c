@@ -14,7 +14,7 @@
 
 #define PAUSE_MS         100
 #define PAUSE_PROBE_MS   5000  /* only a probe has asked for it */
-#define PAUSE_REFUSED_MS 30000 /* doubled with each refusal */
+#define PAUSE_REJECTED_MS 30000 /* doubled with each refusal */
 #define DOUBLINGS_MAX    4
 
 static const struct method method_authenticate = {"/etcdserverpb.Auth/Authenticate",
@@ -25,7 +25,7 @@ static void take_token(struct strongroom *client, const char *token)
     struct login *login = &client->login;
     snprintf(login->token, sizeof(login->token), "%s", token);
     login->number++;
-    login->refusals = 0;
+    login->rejections = 0;
     login->is_wanted = false;
     login->is_awaited = false;
     for (size_t i = 0; i < client->endpoint_count; i++) { /* now they will tell who leads */
@@ -46,8 +46,8 @@ static void on_login(struct call *call)
     } else if (sr_api_error_of_text(call->message) == SR_API_AUTH_NOT_ENABLED) {
         take_token(client, "");
     } else if (call->result.grpc_code != 0) {
-        login->refusals += login->refusals <= DOUBLINGS_MAX;
-        snprintf(login->refusal, sizeof(login->refusal), "%.255s", call->message);
+        login->rejections += login->rejections <= DOUBLINGS_MAX;
+        snprintf(login->rejection, sizeof(login->rejection), "%.255s", call->message);
     }
     routing_news(client);
 }
@@ -65,20 +65,20 @@ void login_reset(struct strongroom *client)
     call_drop(login->call);
     explicit_bzero(login->token, sizeof(login->token));
     login->number++;
-    login->refusal[0] = 0;
-    login->refusals = 0;
+    login->rejection[0] = 0;
+    login->rejections = 0;
     login->is_wanted = login->is_awaited = login->user[0] != 0;
 }
 
 void login_begin(struct strongroom *client)
 {
     struct login *login = &client->login;
-    bool was_refused = login->refusal[0] != 0;
-    uint64_t pause_ms = was_refused         ? PAUSE_REFUSED_MS << (login->refusals - 1)
+    bool was_rejected = login->rejection[0] != 0;
+    uint64_t pause_ms = was_rejected         ? PAUSE_REJECTED_MS << (login->rejections - 1)
                         : login->is_awaited ? PAUSE_MS
                                             : PAUSE_PROBE_MS;
     if (!login->is_wanted || login->call != NULL || client->now_ms - login->ended_ms < pause_ms ||
-        (was_refused && sr_list_is_empty(&client->sendable))) {
+        (was_rejected && sr_list_is_empty(&client->sendable))) {
         return;
     }
     login->call = call_new(client, NULL);
@@ -88,7 +88,7 @@ void login_begin(struct strongroom *client)
     Etcdserverpb__AuthenticateRequest request = ETCDSERVERPB__AUTHENTICATE_REQUEST__INIT;
     request.name = login->user;
     request.password = login->password;
-    login->refusal[0] = 0;
+    login->rejection[0] = 0;
     login->call->cleanup = wipe_login;
     call_send(login->call, &method_authenticate,
               CALL_READ | CALL_TO_LEADER | CALL_LONG | CALL_LOGIN | CALL_URGENT, &request.base,
@@ -131,8 +131,8 @@ enum strongroom_code strongroom_set_password(struct strongroom *client, const ch
     call_drop(login->call); /* it has the old one */
     explicit_bzero(login->password, sizeof(login->password));
     memcpy(login->password, password, strlen(password));
-    login->refusal[0] = 0;
-    login->refusals = 0;
+    login->rejection[0] = 0;
+    login->rejections = 0;
     client_unlock(client);
     return STRONGROOM_OK;
 }

@@ -12,9 +12,9 @@ struct login {
     char user[256]; /* "": there are no logins */
     char password[1024];
     char token[4096];  /* "": none yet, or authentication is off */
-    char refusal[256]; /* of the last login, until the next one begins */
+    char rejection[256]; /* of the last login, until the next one begins */
     uint64_t number;   /* counts those that succeeded */
-    unsigned refusals; /* in a row, of this password */
+    unsigned rejections; /* in a row, of this password */
     bool is_wanted;
     bool is_awaited; /* calls wait for it */
     uint64_t ended_ms;

@@ -33,7 +33,7 @@ struct change {
     /* Send the write for @current, whose version is 0 if there is none; or finish the call. */
     void (*write)(struct call *call, const struct strongroom_record *current);
     unsigned conflicts;
-    int64_t refused_at; /* the mod_revision for which the last write was made; -1: none was */
+    int64_t last_mod_revision; /* the mod_revision for which the last write was made; -1: none was */
     strongroom_modify *modify; /* NULL: the key holds a number */
     void *arg;
     int64_t amount;
@@ -65,12 +65,12 @@ static void on_read(struct call *call)
     }
     struct strongroom_record current =
         call->result.record_count > 0 ? call->result.records[0] : kv_record(NULL);
-    if (change->entry_key.size > 0 && current.mod_revision == change->refused_at) {
+    if (change->entry_key.size > 0 && current.mod_revision == change->last_mod_revision) {
         call_fail(call, STRONGROOM_INVALID,
                   "the next entry exists: the key that counts them was changed");
         return;
     }
-    change->refused_at = current.mod_revision;
+    change->last_mod_revision = current.mod_revision;
     change->write(call, &current);
 }
 
@@ -128,7 +128,7 @@ static void on_written(struct call *call)
     if (!kv_take(call)) {
         return;
     }
-    if (!result->succeeded && change->refused_at < 0) {
+    if (!result->succeeded && change->last_mod_revision < 0) {
         call->maybe_done = false;
         result->advice = "make the call again, as a new one";
         call_fail(call, STRONGROOM_TIMEOUT, "the call that is repeated had no effect");
@@ -230,7 +230,7 @@ static void begin_change(struct call *call, struct strongroom_bytes key, struct 
     *change = wanted;
     change->call = call;
     sr_list_init(&change->link);
-    change->refused_at = -1;
+    change->last_mod_revision = -1;
     if (!make_tag(change)) {
         call_lacks_memory(call);
         return;

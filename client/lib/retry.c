@@ -153,11 +153,11 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
     case SR_GRPC_UNAVAILABLE:
         return STRONGROOM_UNAVAILABLE;
     default:
-        return error == SR_API_RESULT_NOT_STORED ? STRONGROOM_RESPONSE_LOST : STRONGROOM_REFUSED;
+        return error == SR_API_RESULT_NOT_STORED ? STRONGROOM_RESPONSE_LOST : STRONGROOM_REJECTED;
     }
 }
 
-void retry_refused(struct call *call)
+void retry_rejected(struct call *call)
 {
     struct endpoint *endpoint = call->attempt.endpoint;
     enum sr_api_error error = sr_api_error_of_text(call->message);

@@ -12,6 +12,6 @@ bool retry_is_safe(const struct call *call);
 /* The attempt got no answer, for @reason. */
 void retry_broken(struct call *call, const char *reason);
 /* The server has refused it: attempt.grpc_code and `message` say how. */
-void retry_refused(struct call *call);
+void retry_rejected(struct call *call);
 
 #endif

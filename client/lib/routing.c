@@ -190,8 +190,8 @@ void routing_send(struct strongroom *client)
                       "certificate");
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
-        } else if (lacks_token && client->login.refusal[0] != 0) {
-            call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.refusal);
+        } else if (lacks_token && client->login.rejection[0] != 0) {
+            call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
         } else if (endpoint == NULL || lacks_token || may_be_replaced) {
             routing_delay(call, 1);
         } else if (connection_has_room(endpoint)) {

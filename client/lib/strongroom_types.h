@@ -36,7 +36,7 @@ enum strongroom_code {
     STRONGROOM_DENIED = 9,          /* the user lacks the permission */
     STRONGROOM_COMPACTED = 10,      /* the history no longer has that revision */
     STRONGROOM_EXPIRED = 11,        /* the lease or lock is no longer ours */
-    STRONGROOM_REFUSED = 12,        /* the cluster has another reason, such as a full disk */
+    STRONGROOM_REJECTED = 12,        /* the cluster has another reason, such as a full disk */
     STRONGROOM_LIMIT = 13,          /* a bound of this library is reached */
     STRONGROOM_NO_MEMORY = 14,      /* or no descriptor, or no thread */
     STRONGROOM_CANCELLED = 15,      /* by you: a stream or the client was closed */

@@ -56,9 +56,9 @@ static void take_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *
     enum strongroom_code code = says(response, SR_API_PERMISSION_DENIED) ? STRONGROOM_DENIED
                                 : has_old_token || says(response, SR_API_USER_EMPTY)
                                     ? STRONGROOM_UNAUTHENTICATED
-                                    : STRONGROOM_REFUSED;
+                                    : STRONGROOM_REJECTED;
     /* etcd 3.4 says "permission denied" of an old token, too. */
-    bool may_lack_token = has_old_token || (code != STRONGROOM_REFUSED && !watch->has_retried);
+    bool may_lack_token = has_old_token || (code != STRONGROOM_REJECTED && !watch->has_retried);
     if (response->compact_revision != 0) {
         stream->end_revision = response->compact_revision;
         stream_end(stream, STRONGROOM_COMPACTED,

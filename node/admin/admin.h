@@ -23,7 +23,7 @@ struct sr_admin;
 /* What reloads have done. */
 struct sr_admin_reloads {
     _Atomic(const char *) zone; /* NULL: as at the start */
-    atomic_bool is_refused;     /* the last one */
+    atomic_bool is_rejected;     /* the last one */
     atomic_uint need_restart;   /* how many settings */
 };
 

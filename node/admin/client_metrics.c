@@ -22,7 +22,7 @@ static const struct sr_family rpc_families[] = {
     RPC(COUNTER, too_slow, "client_too_slow_total",
         "Requests and answers that were ended because they came or went too slowly."),
     RPC(COUNTER, accepted, "client_connections_accepted_total", "Connections accepted."),
-    RPC(COUNTER, refused, "client_connections_refused_total",
+    RPC(COUNTER, rejected, "client_connections_refused_total",
         "Connections refused over client.connections_max."),
     RPC(COUNTER, failed_handshakes, "client_handshakes_failed_total",
         "Connections that ended before TLS and HTTP/2 were up."),

@@ -50,7 +50,7 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
                          "1 while this node has an empty data directory and is in no cluster.",
                          SR_FAMILY_GAUGE, node->explain_bootstrap != NULL);
     sr_exposition_single(page, "reload_refused", "1 if the last reload was refused.",
-                         SR_FAMILY_GAUGE, node->reloads != NULL && node->reloads->is_refused);
+                         SR_FAMILY_GAUGE, node->reloads != NULL && node->reloads->is_rejected);
     sr_exposition_single(page, "reload_needs_restart",
                          "Settings of the last reload that wait for a restart.", SR_FAMILY_GAUGE,
                          node->reloads == NULL ? 0 : node->reloads->need_restart);
@@ -128,7 +128,7 @@ static const struct sr_family consensus_families[] = {
               "Times that the rollback check at startup timed out and skipped a voter."),
     CONSENSUS(COUNTER, rollback_conflicts, "rollback_check_conflicts_total",
               "Skipped voters that returned with log entries that the cluster discards."),
-    CONSENSUS(COUNTER, refused_messages, "peer_refused_messages_total",
+    CONSENSUS(COUNTER, rejected_messages, "peer_refused_messages_total",
               "Messages of peers that broke a rule of the protocol."),
     CONSENSUS(HISTOGRAM, commit_duration, "commit_duration_seconds",
               "From proposing an entry to applying it, on the leader."),
@@ -325,7 +325,7 @@ static const struct sr_family peer_families[] = {
     PEER(COUNTER, received_bytes, "peer_received_bytes_total", "Bytes received from this member."),
     PEER(COUNTER, dropped_messages, "peer_dropped_messages_total",
          "Messages dropped: link down or its queue full. Raft sends again."),
-    PEER(COUNTER, refused_links, "peer_refused_links_total",
+    PEER(COUNTER, rejected_links, "peer_refused_links_total",
          "Links refused, by either side, for what the certificate or the hello said."),
     PEER(HISTOGRAM, round_trip, "peer_round_trip_seconds", "Round trip to this member."),
 };

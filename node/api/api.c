@@ -42,7 +42,7 @@ static bool admits(struct sr_service *service, struct sr_call *call,
     } else if ((method->also & STREAM) != 0) {
         sr_call_fail_api(call, error); /* its message is not kept for a second try */
     } else {
-        service_change_refuse(service, call, error);
+        api_reject_after_catch_up(service, call, error);
     }
     return false;
 }
@@ -65,13 +65,13 @@ static void make_call(struct sr_service *service, struct sr_call *call)
     ProtobufCMessage *message = sr_message_unpack(method->request, &service->arena,
                                                   call->message.data, call->message.size, &err);
     enum sr_api_error error =
-        message == NULL ? SR_API_NONE : service_refusal(service, call, method, message);
+        message == NULL ? SR_API_NONE : api_check_admission(service, call, method, message);
     if (message == NULL) {
         fail_unmarshalling(call, &err);
     } else if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
-    } else if ((error = service_access_refusal(service, call, method, message)) != SR_API_NONE) {
-        service_change_refuse(service, call, error);
+    } else if ((error = api_authorize(service, call, method, message)) != SR_API_NONE) {
+        api_reject_after_catch_up(service, call, error);
     } else if (service_audit_admits(service, call, message, method->also)) {
         method->run(service, call, message);
     }
@@ -152,7 +152,7 @@ static void on_call(void *arg, struct sr_call *call)
     make_call(service, call);
 }
 
-void service_call_refused(struct sr_service *service, struct service_pending *pending)
+void api_call_retry_caught_up(struct sr_service *service, struct service_pending *pending)
 {
     struct sr_call *call = pending->call;
     unsigned tries = pending->change.tries;

@@ -66,7 +66,7 @@ void service_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_c
                            const char *text);
 
 /* Record that @call was refused, with the note that is begun. */
-void service_audit_refused(struct sr_service *service, const struct sr_call *call, const char *user,
+void api_audit_rejected(struct sr_service *service, const struct sr_call *call, const char *user,
                            const char *outcome);
 
 /* Whether @call may make an entry. With full disks, all but administrators pay for it from a

@@ -21,7 +21,7 @@
 #define REFILL_NS UINT64_C(10000000000)
 
 /* Of its keys, and of its detail. */
-#define REFUSAL_BYTES_MAX 1024
+#define DENIAL_BYTES_MAX 1024
 
 static struct service_audit_budget *budget_of(struct service_audit *audit, const char *actor,
                                               const char *kind)
@@ -70,7 +70,7 @@ static bool charge_entry(struct sr_service *service, const struct sr_call *call,
 {
     struct service_audit_budget *budget =
         budget_of(service->audit, client_name(service, call), kind);
-    size_t cost = 1 + call->message.size / REFUSAL_BYTES_MAX;
+    size_t cost = 1 + call->message.size / DENIAL_BYTES_MAX;
     if (budget->spent + cost > BUDGET) {
         return false;
     }
@@ -111,15 +111,15 @@ static bool can_record(const struct sr_service *service)
     return info.leader != 0 && service_takes_puts(service);
 }
 
-void service_audit_refused(struct sr_service *service, const struct sr_call *call, const char *user,
+void api_audit_rejected(struct sr_service *service, const struct sr_call *call, const char *user,
                            const char *outcome)
 {
     struct sr_audit_description *description = &service->audit->description;
     struct service_audit_budget *budget = budget_of(service->audit, call->actor, kind_of(outcome));
-    if (description->detail.size > REFUSAL_BYTES_MAX) {
-        description->detail.size = REFUSAL_BYTES_MAX;
+    if (description->detail.size > DENIAL_BYTES_MAX) {
+        description->detail.size = DENIAL_BYTES_MAX;
     }
-    if (sr_audit_keys_shorten(&description->keys, REFUSAL_BYTES_MAX)) {
+    if (sr_audit_keys_shorten(&description->keys, DENIAL_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");
     }
     if (budget->spent < BUDGET && can_record(service) &&
@@ -160,7 +160,7 @@ void service_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_c
     if (error == SR_API_NONE) {
         sr_audit_detail(&service->audit->description, "reason", "%.200s", text);
     }
-    service_audit_refused(service, call, user,
+    api_audit_rejected(service, call, user,
                           error == SR_API_NONE ? "REFUSED" : sr_audit_outcome(error));
     wipe_password(message);
     sr_arena_close(&arena);

@@ -85,7 +85,7 @@ void service_user_unlock(struct sr_service *service, struct sr_call *call,
 bool service_is_caught_up(struct sr_service *service, struct sr_call *call)
 {
     if (!service->is_current) {
-        service_change_refuse(service, call, SR_API_NONE);
+        api_reject_after_catch_up(service, call, SR_API_NONE);
         return false;
     }
     return true;

@@ -48,7 +48,7 @@ bool api_encrypt_values(struct sr_service *service, struct service_pending *pend
     if (error == SR_API_SUBJECTS_UNKNOWN &&
         command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
         service_pending_drop(service, pending);
-        service_change_refuse(service, call, error); /* this node may be behind */
+        api_reject_after_catch_up(service, call, error); /* this node may be behind */
     } else if (error != SR_API_NONE) {
         service_pending_fail(service, pending, error);
     }
@@ -76,7 +76,7 @@ static void propose_step(struct sr_service *service, struct sr_call *call,
     bool is_on = record->epoch > 0; /* then all members know the command */
     sr_erasure_free(record);
     if (!is_on || request->subject.len > SR_KEY_BYTES_MAX) {
-        service_change_refuse(service, call, SR_API_NOT_A_SUBJECT);
+        api_reject_after_catch_up(service, call, SR_API_NOT_A_SUBJECT);
         return;
     }
     if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX) {

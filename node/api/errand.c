@@ -176,7 +176,7 @@ static void never_resume(struct sr_call *call)
 static const struct sr_call_operations operations = {.reply = take_reply,
                                                      .send = take_message,
                                                      .end = take_end,
-                                                     .refuse = end_call,
+                                                     .reject = end_call,
                                                      .read = take_read,
                                                      .gather = take_size,
                                                      .resume = never_resume,

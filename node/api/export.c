@@ -126,7 +126,7 @@ static void export_turn(struct sr_service *service, struct service_stream *strea
 {
     struct export *export = sr_container(stream, struct export, job.stream);
     bool ended = atomic_load(&export->job.ended);
-    enum sr_api_error error = service_authorize_again(service, stream->call);
+    enum sr_api_error error = api_reauthorize(service, stream->call);
     if (error == SR_API_NONE) {
         error = service_permits_export(service, stream->call);
     }

@@ -55,7 +55,7 @@ static void hash_turn(struct sr_service *service, struct service_stream *stream)
         return;
     }
     struct sr_call *call = stream->call;
-    enum sr_api_error error = service_authorize_again(service, call);
+    enum sr_api_error error = api_reauthorize(service, call);
     if (error != SR_API_NONE) {
         service_stream_fail(service, stream, error);
         return;

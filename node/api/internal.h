@@ -173,10 +173,10 @@ enum sr_api_error service_change_allowed(const struct sr_service *service,
 Strongroom__ClusterRecord *service_change_open(struct sr_service *service, struct sr_call *call);
 /* Refuse @call with @error, since the record lacks something or has it already. This node may be
  * behind. So it first applies what the cluster has, and runs the call again. */
-void service_change_refuse(struct sr_service *service, struct sr_call *call,
+void api_reject_after_catch_up(struct sr_service *service, struct sr_call *call,
                            enum sr_api_error error);
 /* Whether the rules of node/cluster allow @action on @target. @forced overrides them, and is
- * logged. False: refused, as by service_change_refuse; a drain at once. */
+ * logged. False: refused, as by api_reject_after_catch_up; a drain at once. */
 bool service_change_judge(struct sr_service *service, struct sr_call *call,
                           const Strongroom__ClusterRecord *record, enum sr_rule_action action,
                           uint64_t target, const char *target_zone, bool forced);
@@ -343,8 +343,8 @@ bool service_is_listed(const struct sr_service *service, const struct sr_call *c
 void service_call_again(struct sr_service *service, struct sr_call *call, unsigned tries);
 /* Forget @call: whoever made it is gone. */
 void service_call_cancel(struct sr_service *service, struct sr_call *call);
-/* Run a call again that service_change_refuse has held back. This node has caught up. */
-void service_call_refused(struct sr_service *service, struct service_pending *pending);
+/* Run a call again that api_reject_after_catch_up has held back. This node has caught up. */
+void api_call_retry_caught_up(struct sr_service *service, struct service_pending *pending);
 /* The request of @call, unpacked again into service->arena, which the caller resets. NULL: memory
  * is short. */
 ProtobufCMessage *service_unpack_again(struct sr_service *service, const struct sr_call *call);

@@ -270,7 +270,7 @@ static const Strongroom__UserRecord *unlocked_user(struct sr_service *service, c
                : sr_access_user(service->access, name);
 }
 
-static void refuse(struct sr_service *service, struct sr_call *call, const char *user)
+static void deny_login(struct sr_service *service, struct sr_call *call, const char *user)
 {
     unsigned left_out = 0;
     bool exists = sr_access_user(service->access, user) != NULL;
@@ -292,10 +292,10 @@ static void on_checked(struct sr_service *service, struct sr_call *call, uint64_
     if (request == NULL || !flush_failure(service)) {
         sr_call_fail_api(call, SR_API_LOGINS_BUSY);
     } else if (since == NO_USER || unlocked_user(service, request->name) == NULL) {
-        refuse(service, call, request->name);
+        deny_login(service, call, request->name);
     } else if (result->error != SR_API_NONE) {
         (void)count_failure(service, request, since);
-        refuse(service, call, request->name);
+        deny_login(service, call, request->name);
     } else {
         remember(service->logins, request->name, since, request->password);
         begin_session(service, call, request->name, since);

@@ -48,11 +48,11 @@ Strongroom__ClusterRecord *service_change_open(struct sr_service *service, struc
     return record;
 }
 
-void service_change_refuse(struct sr_service *service, struct sr_call *call,
+void api_reject_after_catch_up(struct sr_service *service, struct sr_call *call,
                            enum sr_api_error error)
 {
     struct service_pending *pending =
-        service->is_current ? NULL : service_pending_add(service, call, SERVICE_REFUSAL);
+        service->is_current ? NULL : service_pending_add(service, call, API_PENDING_CATCH_UP);
     if (pending == NULL) {
         sr_call_fail_api(call, service->is_current ? error : SR_API_TOO_MANY_REQUESTS);
         return;
@@ -107,7 +107,7 @@ bool service_change_judge(struct sr_service *service, struct sr_call *call,
         return true;
     }
     if (!forced && !service->is_current && action != SR_ACTION_DRAIN) {
-        service_change_refuse(service, call, SR_API_NONE); /* the record may be out of date */
+        api_reject_after_catch_up(service, call, SR_API_NONE); /* the record may be out of date */
         return false;
     }
     sr_log(SR_LOG_WARN, "audit", forced ? "rule overridden" : "change refused",

@@ -69,7 +69,7 @@ void service_member_remove(struct sr_service *service, struct sr_call *call,
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
     change.remove = id;
     if (service_record_find(record, id) == NULL) {
-        service_change_refuse(service, call, SR_API_MEMBER_NOT_FOUND);
+        api_reject_after_catch_up(service, call, SR_API_MEMBER_NOT_FOUND);
     } else if (service_change_judge(service, call, record, SR_ACTION_REMOVE, id, "", false)) {
         service_change(
             service, call, record, &change,
@@ -141,7 +141,7 @@ void service_member_promote(struct sr_service *service, struct sr_call *call,
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE;
     change.promote = id;
     if (error != SR_API_NONE) {
-        service_change_refuse(service, call, error);
+        api_reject_after_catch_up(service, call, error);
     } else if (service_change_judge(service, call, record, SR_ACTION_PROMOTE, id, "", false)) {
         service_change(
             service, call, record, &change,

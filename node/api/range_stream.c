@@ -33,7 +33,7 @@ struct range_stream {
 
 /* ---- Until it may read ---- */
 
-static enum sr_api_error refusal_of(const Etcdserverpb__RangeRequest *request)
+static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *request)
 {
     bool is_sorted = request->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY ||
                      request->sort_order == ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
@@ -50,7 +50,7 @@ void service_range_stream(struct sr_service *service, struct sr_call *call,
                           ProtobufCMessage *message)
 {
     const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
-    enum sr_api_error error = refusal_of(request);
+    enum sr_api_error error = validate_request(request);
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
         return;

@@ -137,8 +137,8 @@ void api_read_on_result(struct sr_service *service, struct service_pending *pend
         service_pending_fail(service, pending, result->error);
     } else if (pending->kind == SERVICE_MEMBERS) {
         api_members_on_result(service, pending);
-    } else if (pending->kind == SERVICE_REFUSAL) {
-        service_call_refused(service, pending);
+    } else if (pending->kind == API_PENDING_CATCH_UP) {
+        api_call_retry_caught_up(service, pending);
     } else if (pending->kind == SERVICE_STREAM) {
         service_range_stream_begin(service, pending);
     } else {
@@ -157,7 +157,7 @@ static void fail_read(struct sr_service *service, struct service_pending *pendin
         service_pending_fail(service, pending, error);
         return;
     }
-    if (status == SR_REFUSED && pending->kind == SERVICE_WEIGHT) {
+    if (status == SR_REJECTED && pending->kind == SERVICE_WEIGHT) {
         struct sr_call *call = pending->call;
         service_pending_drop(service, pending);
         sr_call_fail(call, SR_GRPC_RESOURCE_EXHAUSTED, err->text);

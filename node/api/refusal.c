@@ -39,7 +39,7 @@ static bool is_guarded(const struct service_method *method, const ProtobufCMessa
 static bool is_for_administrators(struct sr_service *service, const struct service_method *method,
                                   const ProtobufCMessage *message)
 {
-    if (method->run == service_compact) { /* otherwise compaction_refusal decides */
+    if (method->run == service_compact) { /* otherwise authorize_compaction decides */
         return !sr_access_record(service->access)->enabled;
     }
     return is_guarded(method, message) ||
@@ -47,7 +47,7 @@ static bool is_for_administrators(struct sr_service *service, const struct servi
 }
 
 /* Why the user of a GUARDED call may not make it, if its certificate may. */
-static enum sr_api_error guarded_refusal(struct sr_service *service, const struct sr_call *call)
+static enum sr_api_error authorize_admin(struct sr_service *service, const struct sr_call *call)
 {
     static const struct sr_bytes zero = {(const uint8_t *)"", 1};
     const struct service_method *method = service_method_of(call->path);
@@ -61,7 +61,7 @@ static enum sr_api_error guarded_refusal(struct sr_service *service, const struc
 }
 
 /* Compact is for administrators, and for users with the role SR_ROLE_COMPACT. */
-static enum sr_api_error compaction_refusal(struct sr_service *service, const struct sr_call *call)
+static enum sr_api_error authorize_compaction(struct sr_service *service, const struct sr_call *call)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = service_identify(service, call, &caller);
@@ -69,14 +69,14 @@ static enum sr_api_error compaction_refusal(struct sr_service *service, const st
         return SR_API_NONE;
     }
     if (service_is_administrator(service, call)) {
-        return guarded_refusal(service, call);
+        return authorize_admin(service, call);
     }
     /* A client with an expired token must be told to log in again. */
     return error == SR_API_INVALID_TOKEN ? error : SR_API_NOT_ADMINISTRATOR;
 }
 
 /* Administrators have been checked before. */
-enum sr_api_error service_access_refusal(struct sr_service *service, const struct sr_call *call,
+enum sr_api_error api_authorize(struct sr_service *service, const struct sr_call *call,
                                          const struct service_method *method,
                                          const ProtobufCMessage *message)
 {
@@ -84,23 +84,23 @@ enum sr_api_error service_access_refusal(struct sr_service *service, const struc
         return SR_API_NONE;
     }
     if (method->run == service_compact) {
-        return compaction_refusal(service, call);
+        return authorize_compaction(service, call);
     }
     if (is_guarded(method, message)) {
-        return guarded_refusal(service, call);
+        return authorize_admin(service, call);
     }
     return (method->also & ROOT) != 0 ? service_permits_root(service, call)
                                       : service_permits_request(service, call, message);
 }
 
-enum sr_api_error service_authorize_again(struct sr_service *service, const struct sr_call *call)
+enum sr_api_error api_reauthorize(struct sr_service *service, const struct sr_call *call)
 {
     service_access_catch_up(service);
-    return service_is_administrator(service, call) ? guarded_refusal(service, call)
+    return service_is_administrator(service, call) ? authorize_admin(service, call)
                                                    : SR_API_NOT_ADMINISTRATOR;
 }
 
-enum sr_api_error service_refusal(struct sr_service *service, const struct sr_call *call,
+enum sr_api_error api_check_admission(struct sr_service *service, const struct sr_call *call,
                                   const struct service_method *method,
                                   const ProtobufCMessage *message)
 {

@@ -29,7 +29,7 @@ enum service_kind {
     SERVICE_RENEWALS, /* the same for all that a stream renews: then it answers them */
     SERVICE_AUDIT,    /* its entry in the audit log: then it runs again */
     SERVICE_HASH,     /* a thread that hashes or checks its password */
-    SERVICE_REFUSAL,  /* a read index: then the call runs again, as it may have been refused too
+    API_PENDING_CATCH_UP,  /* a read index: then the call runs again, as it may have been refused too
                          early */
     SERVICE_STREAM,   /* a read index: then it becomes a RangeStream */
 };

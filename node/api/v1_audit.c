@@ -19,7 +19,7 @@ static void reply_or_fail(struct sr_service *service, struct sr_call *call, int 
         sr_call_fail_api(call, SR_API_CLUSTER_UNKNOWN); /* after which commands ask again */
     } else {
         sr_call_fail(
-            call, status == SR_REFUSED || status == SR_LIMIT ? SR_GRPC_ABORTED : SR_GRPC_DATA_LOSS,
+            call, status == SR_REJECTED || status == SR_LIMIT ? SR_GRPC_ABORTED : SR_GRPC_DATA_LOSS,
             err->text);
     }
 }

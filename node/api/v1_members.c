@@ -55,7 +55,7 @@ static const Strongroom__MemberRecord *find_member(struct sr_service *service, s
     const Strongroom__MemberRecord *found =
         id != 0 ? service_record_find(record, id) : find_by_name(record, name);
     if (found == NULL) {
-        service_change_refuse(service, call, SR_API_MEMBER_NOT_FOUND);
+        api_reject_after_catch_up(service, call, SR_API_MEMBER_NOT_FOUND);
     }
     return found;
 }
@@ -208,7 +208,7 @@ void service_v1_member_promote(struct sr_service *service, struct sr_call *call,
     enum sr_api_error error =
         member == NULL ? SR_API_NONE : service_check_promotion(service, record, member->id);
     if (error != SR_API_NONE) {
-        service_change_refuse(service, call, error);
+        api_reject_after_catch_up(service, call, error);
     } else if (member != NULL && service_change_judge(service, call, record, SR_ACTION_PROMOTE,
                                                       member->id, "", request->force)) {
         Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;

@@ -23,7 +23,7 @@ static int64_t published_revision(const struct service_watches *watches)
 
 /* ---- Requests: false when the client does not take the answer now ---- */
 
-static bool refuse_watcher(struct service_watches *watches, struct watch_stream *stream,
+static bool reject_watcher(struct service_watches *watches, struct watch_stream *stream,
                            int64_t published, const char *reason)
 {
     Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
@@ -72,20 +72,20 @@ static bool create_watcher(struct service_watches *watches, struct watch_stream 
     enum watch_permission permission =
         watch_ask(watches, stream, &interval, request->start_revision, &reason);
     if (permission != WATCH_PERMITTED) {
-        return permission == WATCH_REFUSED && refuse_watcher(watches, stream, published, reason);
+        return permission == WATCH_REJECTED && reject_watcher(watches, stream, published, reason);
     }
     if (request->start_revision < 0) {
-        return refuse_watcher(watches, stream, published, sr_api_error_text(SR_API_COMPACTED));
+        return reject_watcher(watches, stream, published, sr_api_error_text(SR_API_COMPACTED));
     }
     if (is_empty(&interval)) {
-        return refuse_watcher(watches, stream, published, "mvcc: watcher range is empty");
+        return reject_watcher(watches, stream, published, "mvcc: watcher range is empty");
     }
     if (!has_room(watches, &interval)) {
-        return refuse_watcher(watches, stream, published, "strongroom: too many watchers");
+        return reject_watcher(watches, stream, published, "strongroom: too many watchers");
     }
     int64_t id = request->watch_id;
     if (id != 0 && (id == NO_WATCH_ID || watcher_find(watches, stream, id) != NULL)) {
-        return refuse_watcher(watches, stream, published,
+        return reject_watcher(watches, stream, published,
                               "mvcc: duplicate watch ID provided on the WatchStream");
     }
     while (request->watch_id == 0 && watcher_find(watches, stream, stream->next_id) != NULL) {
@@ -171,10 +171,10 @@ static bool on_message(struct sr_service *service, struct service_stream *stream
                        ProtobufCMessage *message)
 {
     struct watch_stream *watch = stream_of(stream);
-    watch->has_refused =
+    watch->has_deferred =
         watch->first.size > 0 ||
         !take_request(service->watches, watch, (const Etcdserverpb__WatchRequest *)message);
-    return !watch->has_refused;
+    return !watch->has_deferred;
 }
 
 /* A tenth more at random: those that began together do not stay together. */

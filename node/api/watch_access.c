@@ -18,12 +18,12 @@
 #include "storage/audit/keys.h"
 
 /* As etcd gives it, and as clients look for it: the text of an error of Go's gRPC. */
-static void describe_refusal(enum sr_api_error error, char out[WATCH_REFUSAL_MAX])
+static void format_rejection(enum sr_api_error error, char out[WATCH_REJECTION_MAX])
 {
     const char *code = error == SR_API_INVALID_TOKEN ? "Unauthenticated"
                        : error == SR_API_USER_EMPTY  ? "InvalidArgument"
                                                      : "PermissionDenied";
-    (void)snprintf(out, WATCH_REFUSAL_MAX, "rpc error: code = %s desc = %s", code,
+    (void)snprintf(out, WATCH_REJECTION_MAX, "rpc error: code = %s desc = %s", code,
                    sr_api_error_text(error));
 }
 
@@ -57,7 +57,7 @@ static bool catch_up(struct sr_service *service, struct watch_stream *stream)
     if (call->state != NULL) {
         return true; /* it does so already */
     }
-    struct service_pending *pending = service_pending_add(service, call, SERVICE_REFUSAL);
+    struct service_pending *pending = service_pending_add(service, call, API_PENDING_CATCH_UP);
     if (pending == NULL) {
         return false;
     }
@@ -104,7 +104,7 @@ static enum watch_permission record_watcher(struct sr_service *service, struct s
                                   ? service_audit_await(service, call, user, ask_again)
                                   : SR_API_NO_SPACE;
     *ret_reason = sr_api_error_text(error);
-    return error == SR_API_NONE ? WATCH_LATER : WATCH_REFUSED;
+    return error == SR_API_NONE ? WATCH_LATER : WATCH_REJECTED;
 }
 
 enum watch_permission watch_ask(struct service_watches *watches, struct watch_stream *stream,
@@ -136,14 +136,14 @@ enum watch_permission watch_ask(struct service_watches *watches, struct watch_st
         return record_watcher(service, call, interval, start_revision, ret_reason);
     }
     if (error != SR_API_NONE && service_audit_is_on(service)) {
-        service_audit_refused(service, call,
+        api_audit_rejected(service, call,
                               describe_watcher(service, call, interval, start_revision),
                               sr_audit_outcome(error));
     }
     if (error != SR_API_NONE) {
-        describe_refusal(error, watches->refusal);
-        *ret_reason = watches->refusal;
-        return WATCH_REFUSED;
+        format_rejection(error, watches->rejection);
+        *ret_reason = watches->rejection;
+        return WATCH_REJECTED;
     }
     return WATCH_PERMITTED;
 }
@@ -182,8 +182,8 @@ static void check_stream(struct service_watches *watches, struct watch_stream *s
             continue;
         }
         enum sr_api_error error = nobody != SR_API_NONE ? nobody : SR_API_PERMISSION_DENIED;
-        describe_refusal(error, watches->refusal);
-        watcher_give_up(watches, watcher, 0, watches->refusal);
+        format_rejection(error, watches->rejection);
+        watcher_give_up(watches, watcher, 0, watches->rejection);
         if (watcher->state != WATCHER_GIVEN_UP) { /* its client does not take the message */
             stream->denied = error;
             return;

@@ -28,7 +28,7 @@ struct watch_stream {
     struct sr_list watchers; /* watcher.of_stream */
     struct sr_list waiting;  /* watcher.turn: those that wait for the client to take messages */
     bool is_full;            /* a message was refused, and there is no room yet */
-    bool has_refused;        /* a request of the client, which comes again */
+    bool has_deferred;        /* a request of the client, which comes again */
     bool is_half_closed;     /* the client sends no more */
     bool has_cancelled;      /* a watcher, or refused one */
     uint64_t idle_ns;        /* since when nothing can come any more; 0: something can */
@@ -89,7 +89,7 @@ struct watch_match {
 };
 
 /* What a text for a refused watcher takes. */
-#define WATCH_REFUSAL_MAX 128
+#define WATCH_REJECTION_MAX 128
 
 struct service_watches {
     struct sr_service *service;
@@ -101,7 +101,7 @@ struct service_watches {
     struct sr_list stalled; /* behind, until the long revision below is sent */
     uint64_t term;          /* for headers, in this turn */
     uint64_t users_epoch;   /* of the users that the watchers were checked against */
-    char refusal[WATCH_REFUSAL_MAX];
+    char rejection[WATCH_REJECTION_MAX];
 
     /* The reader of those that are live. */
     size_t live_count;
@@ -154,7 +154,7 @@ void watch_take_first(struct service_watches *watches, struct watch_stream *watc
 
 /* ---- watch_access.c ---- */
 
-enum watch_permission { WATCH_PERMITTED, WATCH_REFUSED, WATCH_LATER };
+enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_LATER };
 /* Whether the user of @stream may watch @interval. LATER: the request comes again by itself. If
  * REFUSED, *ret_reason is for the client, and valid until the next call. */
 enum watch_permission watch_ask(struct service_watches *watches, struct watch_stream *stream,

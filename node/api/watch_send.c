@@ -79,8 +79,8 @@ void watch_unblock(struct service_watches *watches, struct watch_stream *stream)
         sr_list_remove(&stream->blocked);
     }
     end_waiting(watches, stream);
-    if (stream->has_refused && !watch_is_blocked(stream, NULL)) {
-        stream->has_refused = false;
+    if (stream->has_deferred && !watch_is_blocked(stream, NULL)) {
+        stream->has_deferred = false;
         sr_call_resume(stream->stream.call); /* may end the call */
     }
 }

@@ -70,7 +70,7 @@ struct move {
     uint64_t newest_ms;
 };
 
-/* The last entry that the backups at every target have. SR_REFUSED: this member cannot reach every
+/* The last entry that the backups at every target have. SR_REJECTED: this member cannot reach every
  * target. */
 static int find_backed_up(const struct sr_config_backup *config,
                           const Strongroom__OffsiteRecord *catalog, uint64_t *ret,
@@ -88,7 +88,7 @@ static int find_backed_up(const struct sr_config_backup *config,
             is_configured |= strcmp(config->targets[k].name, catalog->chain[i]->target) == 0;
         }
         if (!is_configured) {
-            return sr_err_set(err, SR_REFUSED,
+            return sr_err_set(err, SR_REJECTED,
                               "the target %s is not in this node's configuration: add it, or run "
                               "`strongroom snapshot forget`",
                               catalog->chain[i]->target);

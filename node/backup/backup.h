@@ -42,7 +42,7 @@ struct sr_backup {
 
 /* Make the backup. The result fields must be zero before. After a failure, what was uploaded has
  * been removed, if the target allowed it.
- * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REFUSED and !is_target_error:
+ * SR_NOT_FOUND: there is nothing to back up, and nothing was uploaded. SR_REJECTED and !is_target_error:
  * changes that are needed have been compacted away. SR_CLOSED: the node stops, or the claim is
  * lost. */
 int sr_backup_make(struct sr_backup *backup, struct sr_err *err);

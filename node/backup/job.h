@@ -73,7 +73,7 @@ struct sr_backup_job {
 /* If nothing of a backup moves for this long, it is left to other members. */
 #define SR_BACKUP_JOB_STALL_MS (UINT64_C(20) * 60 * 1000)
 
-/* Open the target without connecting to it. SR_INVALID, SR_REFUSED. */
+/* Open the target without connecting to it. SR_INVALID, SR_REJECTED. */
 int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context *context,
                        const struct sr_config_target *config, enum sr_archive_kind kind,
                        struct sr_err *err);

@@ -100,7 +100,7 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
             return SR_OK;
         }
         if (is_decided(error)) {
-            return sr_err_set(err, SR_REFUSED, "%s", sr_api_error_text(error));
+            return sr_err_set(err, SR_REJECTED, "%s", sr_api_error_text(error));
         }
         if (error == SR_API_STOPPED || job_is_stopping(job)) {
             return sr_err_set(err, SR_CLOSED, "the node stops");

@@ -36,7 +36,7 @@ void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *
 
 /* Decide where a new chain goes, before its first backup is made with @claim. This may change the
  * record and the claim's sequence, so read both again.
- * SR_REFUSED: it has to go to a place that not all members support. SR_AGAIN: the record was not
+ * SR_REJECTED: it has to go to a place that not all members support. SR_AGAIN: the record was not
  * changed. Any other status comes from the target. */
 int job_settle(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                const Strongroom__OffsiteClaim *claim, struct sr_err *err);
@@ -73,7 +73,7 @@ void job_pause(void);
 bool job_is_stopping(const struct sr_backup_job *job);
 /* Look for @backup in the catalogue on this node. */
 enum job_fate job_fate_of(const struct sr_backup_job *job, const struct sr_backup *backup);
-/* Enter the backup into the catalogue. SR_REFUSED: it cannot get in any more; job_fate_of says
+/* Enter the backup into the catalogue. SR_REJECTED: it cannot get in any more; job_fate_of says
  * whether it was in. SR_CLOSED: the node stops, and the outcome is not known. */
 int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint64_t number,
                  bool go_on, struct sr_err *err);

@@ -26,7 +26,7 @@ static enum sr_backup_job_reason reason_of(int status)
         return SR_BACKUP_TIMEOUT;
     case SR_AGAIN:
         return SR_BACKUP_OVERLOADED;
-    case SR_REFUSED:
+    case SR_REJECTED:
         return SR_BACKUP_REFUSED;
     case SR_NOT_FOUND:
         return SR_BACKUP_NOT_FOUND;
@@ -176,7 +176,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
             atomic_store(&job->claim_number, 0);
         }
         note_success(job, backup);
-    } else if (status == SR_REFUSED) {
+    } else if (status == SR_REJECTED) {
         if (job_fate_of(job, backup) == JOB_NOT_ENTERED) {
             sr_backup_undo(backup);
         }
@@ -191,7 +191,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
 static bool is_compacted(const struct sr_backup_job *job, const struct sr_backup *backup,
                          int status)
 {
-    return job->kind == SR_ARCHIVE_INCREMENTAL && status == SR_REFUSED && !backup->is_target_error;
+    return job->kind == SR_ARCHIVE_INCREMENTAL && status == SR_REJECTED && !backup->is_target_error;
 }
 
 /* The backup failed before it was in the catalogue. */
@@ -224,12 +224,12 @@ static bool has_nothing(const struct sr_backup_job *job, const struct sr_backup 
  * last incremental one have been compacted away, and possible when the full one is newer. */
 static bool begins_anew(struct sr_backup_job *job, struct sr_backup *backup, int status)
 {
-    int64_t refused = backup->since;
+    int64_t rejected_since = backup->since;
     if (!is_compacted(job, backup, status)) {
         return false;
     }
     atomic_store(&job->compacted, true);
-    return job_since(job, backup->catalog, &backup->since) && backup->since > refused;
+    return job_since(job, backup->catalog, &backup->since) && backup->since > rejected_since;
 }
 
 static int make_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)

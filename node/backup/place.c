@@ -35,7 +35,7 @@ int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts
     sr_manifest_free(manifest);
     sr_free(data);
     /* If we may not read it, it is somebody else's. */
-    return status == SR_NOT_FOUND || status == SR_REFUSED || status == SR_LIMIT || status == SR_IO
+    return status == SR_NOT_FOUND || status == SR_REJECTED || status == SR_LIMIT || status == SR_IO
                ? SR_OK
                : status;
 }

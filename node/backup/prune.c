@@ -270,7 +270,7 @@ static void prune_all(struct prune *prune)
     if (!announce(prune)) {
         return;
     }
-    for (size_t i = 0; !prune->is_refused && i < prune->count; i++) {
+    for (size_t i = 0; !prune->is_denied && i < prune->count; i++) {
         struct sr_object_parts parts = {.cluster_id = prune->place,
                                         .kind = SR_ARCHIVE_FULL,
                                         .sequence = prune->list[i].sequence,

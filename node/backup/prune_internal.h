@@ -16,7 +16,7 @@ struct prune {
     const Strongroom__OffsiteRecord *catalog;
     uint64_t place;  /* the cluster id in the names there */
     uint64_t now_ms; /* see mark_missing() */
-    bool is_refused; /* a lock or a permission stopped us; the rest is younger */
+    bool is_denied; /* a lock or a permission stopped us; the rest is younger */
     struct sr_retained *list;
     size_t count;
     /* The incremental backups to remove. */

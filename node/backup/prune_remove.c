@@ -20,7 +20,7 @@ static bool remove_object(struct prune *prune, const char *name)
     } else if (status != SR_NOT_FOUND) {
         sr_log(SR_LOG_WARN, "offsite", "cannot remove, ignoring", "target=%s reason=\"%s\"",
                prune->job->config->name, err.text);
-        prune->is_refused = true;
+        prune->is_denied = true;
     }
     return status == SR_OK || status == SR_NOT_FOUND;
 }
@@ -71,10 +71,10 @@ void prune_remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_targ
     do {
         batch->count = 0;
         (void)sr_target_list(prune->job->target, prefix, each, batch, &err);
-        for (size_t i = 0; !prune->is_refused && i < batch->count; i++) {
+        for (size_t i = 0; !prune->is_denied && i < batch->count; i++) {
             prune_remove_backup(prune, &batch->archives[i]);
         }
-    } while (batch->count == BATCH_MAX && !prune->is_refused &&
+    } while (batch->count == BATCH_MAX && !prune->is_denied &&
              !atomic_load(&prune->job->context->stopping));
     sr_free(batch);
 }

@@ -26,7 +26,7 @@ static enum sr_restore_test_reason reason_of(int status)
         return SR_RESTORE_TEST_TIMEOUT;
     case SR_AGAIN:
         return SR_RESTORE_TEST_OVERLOADED;
-    case SR_REFUSED:
+    case SR_REJECTED:
         return SR_RESTORE_TEST_REFUSED;
     case SR_NOT_FOUND:
         return SR_RESTORE_TEST_NOT_FOUND;

@@ -35,7 +35,7 @@ struct sr_restore_tests_options {
 };
 
 /* Read the recovery keys and open the targets without connecting to them. Remove what an earlier
- * test left in the data directory. SR_INVALID, SR_REFUSED, SR_KEY; SR_IO. */
+ * test left in the data directory. SR_INVALID, SR_REJECTED, SR_KEY; SR_IO. */
 int sr_restore_tests_open(const struct sr_restore_tests_options *options,
                           struct sr_restore_tests **ret, struct sr_err *err);
 /* Start the thread. Call it once. From now on env may be called. */

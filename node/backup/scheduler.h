@@ -25,7 +25,7 @@ struct sr_backup_scheduler_options {
     struct sr_backup_env env;
 };
 
-/* Read the recovery keys, and open the targets without connecting to them. SR_INVALID, SR_REFUSED
+/* Read the recovery keys, and open the targets without connecting to them. SR_INVALID, SR_REJECTED
  * (a target is outside the allowed regions), SR_KEY. */
 int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
                              struct sr_backup_scheduler **ret, struct sr_err *err);

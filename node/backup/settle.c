@@ -37,7 +37,7 @@ static int move_away(const struct sr_backup_job *job, const Strongroom__OffsiteC
 {
     uint64_t place = 0;
     if (!job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "what another key has signed lies at %016" PRIx64 ", and not all members "
                           "know how to ship beside it: upgrade them",
                           taken);

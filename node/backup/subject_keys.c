@@ -120,7 +120,7 @@ static int put_wanted(struct round *round, struct sr_err *err)
     int status =
         sr_subject_keys_pack(&round->wanted, round->erasure_state, sr_store_subjects(context->store),
                              &keyring, round->catalog, &file, err);
-    status = status == SR_REFUSED ? overtaken(round, err) : status;
+    status = status == SR_REJECTED ? overtaken(round, err) : status;
     if (status == SR_OK) {
         /* An object of this name has the same keys. */
         const struct sr_target_put_options options = {.replace = true,
@@ -155,9 +155,9 @@ static void report(const struct round *round, struct sr_err problem)
     if (known->key_epoch < now->hidden_epoch && keeper->there.point.epoch > known->key_epoch) {
         target.key_epoch = keeper->there.point.epoch;
     }
-    if (keeper->is_locked && (problem.status == SR_OK || problem.status == SR_REFUSED)) {
+    if (keeper->is_locked && (problem.status == SR_OK || problem.status == SR_REJECTED)) {
         (void)sr_err_set(
-            &problem, SR_REFUSED,
+            &problem, SR_REJECTED,
             "%s locks the subjects' keys by its default retention, so that they cannot be "
             "destroyed: remove that rule, or name another place in subject_keys_url",
             sr_target_title(round->place));

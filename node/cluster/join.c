@@ -27,7 +27,7 @@
 
 #define TOKEN_BYTES_MAX 256
 #define PAUSE_MS        1000
-#define REFUSALS_MAX    6 /* in a row */
+#define REJECTIONS_MAX    6 /* in a row */
 
 static const atomic_bool never; /* no stop flag: a signal may end the process here */
 
@@ -105,7 +105,7 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     }
     const Strongroom__JoinReply *reply = frame.envelope->join_reply;
     if (reply->refusal[0] != '\0') {
-        return sr_err_set(err, reply->later ? SR_AGAIN : SR_REFUSED, "the member says: %.250s",
+        return sr_err_set(err, reply->later ? SR_AGAIN : SR_REJECTED, "the member says: %.250s",
                           reply->refusal);
     }
     size_t size = strongroom__join_reply__get_packed_size(reply);
@@ -146,24 +146,24 @@ static int join_via_member(const struct sr_config *config, const char *address,
 }
 
 /* Ask all members until one lets us in. One refusal does not count: a member that is behind may not
- * know a new place yet. Give up when all that can be reached have refused REFUSALS_MAX times. */
+ * know a new place yet. Give up when all that can be reached have refused REJECTIONS_MAX times. */
 static int join_with_retries(const struct sr_config *config, const struct sr_buf *token,
                    Strongroom__JoinReply **ret, struct sr_err *err)
 {
     const struct sr_config_join *join = config->cluster.join;
     char logged[SR_ERR_TEXT_MAX] = "";
-    for (unsigned refusals = 0;;) {
+    for (unsigned rejections = 0;;) {
         bool may_come = false;
-        bool is_refused = false;
-        struct sr_err refused = {0};
+        bool is_rejected = false;
+        struct sr_err rejection = {0};
         for (unsigned i = 0; i < join->peers_count; i++) {
             int status = join_via_member(config, join->peers[i], token, ret, err);
             if (status == SR_OK) {
                 return SR_OK;
             }
-            if (status == SR_REFUSED) {
-                is_refused = true;
-                refused = *err;
+            if (status == SR_REJECTED) {
+                is_rejected = true;
+                rejection = *err;
             }
             may_come = may_come || status == SR_AGAIN || status == SR_LIMIT;
             if (strcmp(logged, err->text) != 0) {
@@ -171,10 +171,10 @@ static int join_with_retries(const struct sr_config *config, const struct sr_buf
                 sr_log(SR_LOG_WARN, "join", "not yet", "reason=\"%s\"", err->text);
             }
         }
-        refusals = is_refused && !may_come ? refusals + 1 : 0;
-        if (refusals == REFUSALS_MAX) {
-            *err = refused;
-            return SR_REFUSED;
+        rejections = is_rejected && !may_come ? rejections + 1 : 0;
+        if (rejections == REJECTIONS_MAX) {
+            *err = rejection;
+            return SR_REJECTED;
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }

@@ -21,7 +21,7 @@
  * `strongroom rebuild` has left its files (node/cluster/rejoin.h). Otherwise @config stays as it
  * is.
  *
- * Blocks until a member lets this node in, and logs why it waits. SR_REFUSED: every member that
+ * Blocks until a member lets this node in, and logs why it waits. SR_REJECTED: every member that
  * could be reached has refused, and @err has the reason of the last one. SR_KEY: others can read
  * the token file. SR_CORRUPT, SR_IO, SR_INVALID. */
 int sr_join(struct sr_config *config, struct sr_err *err);

@@ -53,22 +53,22 @@ static int check_place(const Strongroom__MemberRecord *place,
                        struct sr_err *err)
 {
     if (place->feature_level > 0 && !is_own(place, client)) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "the place is taken already: if its node has lost its data, remove the "
                           "member and add it anew");
     }
     if (place->feature_level == 0 && place->token_hash.len > 0 && request->token.len == 0) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "the place needs the token that \"member add\" has told");
     }
     if (place->name[0] != '\0' && strcmp(place->name, request->name) != 0) {
-        return sr_err_set(err, SR_REFUSED, "the place is that of \"%.63s\"", place->name);
+        return sr_err_set(err, SR_REJECTED, "the place is that of \"%.63s\"", place->name);
     }
     if (place->zone[0] != '\0' && strcmp(place->zone, request->zone) != 0) {
-        return sr_err_set(err, SR_REFUSED, "the place is in zone \"%.63s\"", place->zone);
+        return sr_err_set(err, SR_REJECTED, "the place is in zone \"%.63s\"", place->zone);
     }
     if (strcmp(place->peer_address, request->peer_address) != 0) {
-        return sr_err_set(err, SR_REFUSED, "the place is that of the address %.200s",
+        return sr_err_set(err, SR_REJECTED, "the place is that of the address %.200s",
                           place->peer_address);
     }
     return SR_OK;
@@ -81,22 +81,22 @@ size_t sr_join_match(const Strongroom__ClusterRecord *record,
     uint32_t level = sr_cluster_level(record); /* a node with a lower level may not join */
     if (!sr_is_name(request->name) || !sr_is_name(request->zone) ||
         !sr_is_address(request->peer_address)) {
-        sr_err_set(err, SR_REFUSED, "name, zone or address is malformed");
+        sr_err_set(err, SR_REJECTED, "name, zone or address is malformed");
         return record->n_members;
     }
     if (!client->has_name) {
-        sr_err_set(err, SR_REFUSED, "the certificate does not carry the name %.63s", request->name);
+        sr_err_set(err, SR_REJECTED, "the certificate does not carry the name %.63s", request->name);
         return record->n_members;
     }
     if (request->feature_level < level) {
-        sr_err_set(err, SR_REFUSED,
+        sr_err_set(err, SR_REJECTED,
                    "feature level %u is too low, the cluster acts at %u: use a newer version",
                    request->feature_level, level);
         return record->n_members;
     }
     size_t at = find_place(record, request, client);
     if (at == record->n_members) {
-        sr_err_set(err, SR_REFUSED,
+        sr_err_set(err, SR_REJECTED,
                    request->token.len > 0 ? "no place waits for this token"
                                           : "no place was made for the address %.200s",
                    request->peer_address);

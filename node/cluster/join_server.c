@@ -38,7 +38,7 @@ struct sr_join_server {
     _Atomic(struct sr_consensus *) consensus;
     uint64_t cluster_id;
     pthread_mutex_t mutex;
-    struct sr_log_rate refusals; /* any certificate is enough to cause refusals */
+    struct sr_log_rate rejections; /* any certificate is enough to cause refusals */
     struct claimer claimers[SR_PEER_BULK_MAX];
 };
 
@@ -155,7 +155,7 @@ static int send_reply(struct sr_bulk *bulk, Strongroom__JoinReply *reply, struct
     return sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
 }
 
-static void refuse_request(struct sr_join_server *server, struct sr_bulk *bulk, const char *name,
+static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, const char *name,
                            bool later, const char *reason)
 {
     unsigned left_out = 0;
@@ -164,7 +164,7 @@ static void refuse_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     snprintf(text, sizeof(text), "%s", reason);
     reply.refusal = text;
     reply.later = later;
-    if (sr_log_rate_allows(&server->refusals, &left_out)) {
+    if (sr_log_rate_allows(&server->rejections, &left_out)) {
         sr_log(SR_LOG_WARN, "join", later ? "not now" : "refused",
                "name=%.64s address=%s reason=\"%s\" not_logged=%u", name, sr_bulk_address(bulk),
                text, left_out);
@@ -213,7 +213,7 @@ static enum sr_api_error claim_place(struct request *request, uint64_t epoch,
     if (error != SR_API_NONE && error != SR_API_CLUSTER_CHANGED) {
         bool is_final = error == SR_API_MEMBER_CLAIMED || error == SR_API_MEMBER_INVALID ||
                         error == SR_API_MEMBER_NAME_EXISTS || error == SR_API_MEMBER_NOT_FOUND;
-        refuse_request(request->server, request->bulk, message->name, !is_final,
+        reject_request(request->server, request->bulk, message->name, !is_final,
                        sr_api_error_text(error));
     }
     return error;
@@ -226,16 +226,16 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
     Strongroom__ClusterRecord *record = NULL;
     const char *name = request->message->name;
     if (sr_store_cluster(request->server->store, &record, &err) != SR_OK) {
-        refuse_request(request->server, request->bulk, name, true, err.text);
+        reject_request(request->server, request->bulk, name, true, err.text);
         return SR_API_STORE_FAILED;
     }
     enum sr_api_error error = SR_API_MEMBER_NOT_FOUND;
     size_t at = sr_join_match(record, request->message, &request->client, &err);
     if (record->epoch == 0) {
-        refuse_request(request->server, request->bulk, name, true,
+        reject_request(request->server, request->bulk, name, true,
                        "the record of the members is not there yet");
     } else if (at == record->n_members) {
-        refuse_request(request->server, request->bulk, name, false, err.text);
+        reject_request(request->server, request->bulk, name, false, err.text);
     } else {
         *ret_member = record->members[at]->id;
         error = claim_place(request, record->epoch, record->members[at]);
@@ -254,7 +254,7 @@ static void serve(struct request *request)
     if (error == SR_API_NONE) {
         accept_request(request->server, request->bulk, member);
     } else if (error == SR_API_CLUSTER_CHANGED) {
-        refuse_request(request->server, request->bulk, request->message->name, true,
+        reject_request(request->server, request->bulk, request->message->name, true,
                        "the members are changing");
     }
 }
@@ -271,7 +271,7 @@ static const Strongroom__JoinRequest *receive(struct sr_join_server *server, str
         status = sr_err_set(&err, SR_INVALID, "a message of kind %d where a request is expected",
                             (int)frame.envelope->message_case);
     }
-    if (status != SR_OK && sr_log_rate_allows(&server->refusals, &left_out)) {
+    if (status != SR_OK && sr_log_rate_allows(&server->rejections, &left_out)) {
         sr_log(SR_LOG_WARN, "join", "no request", "address=%s reason=\"%s\" not_logged=%u",
                sr_bulk_address(bulk), err.text, left_out);
     }
@@ -289,11 +289,11 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
         return;
     }
     if (!sr_is_name(message->name) || !sr_bulk_peer_key(bulk, key)) {
-        refuse_request(server, bulk, "?", false, "the name is malformed");
+        reject_request(server, bulk, "?", false, "the name is malformed");
         return;
     }
     if (atomic_load(&server->consensus) == NULL) {
-        refuse_request(server, bulk, message->name, true, "this member is starting");
+        reject_request(server, bulk, message->name, true, "this member is starting");
         return;
     }
     struct request request = {.server = server,

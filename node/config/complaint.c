@@ -119,15 +119,15 @@ static const char *type_wanted(const char *sentence)
     return "a single value";
 }
 
-static int refuse_value(const struct sr_config_source *source, const struct complaint *complaint,
+static int reject_value(const struct sr_config_source *source, const struct complaint *complaint,
                         struct sr_err *err)
 {
     char path[SR_CONFIG_PATH_MAX];
     trace_path(complaint, 0, path, sizeof(path));
     if (strstr(complaint->sentence, "Invalid ENUM") != NULL) {
-        return sr_config_refuse(source, err, path, "must be %s", names_of(path));
+        return sr_config_reject(source, err, path, "must be %s", names_of(path));
     }
-    return sr_config_refuse(source, err, path, "must be %s", type_wanted(complaint->sentence));
+    return sr_config_reject(source, err, path, "must be %s", type_wanted(complaint->sentence));
 }
 
 int sr_config_complaint_explain(const struct sr_config_source *source,
@@ -140,26 +140,26 @@ int sr_config_complaint_explain(const struct sr_config_source *source,
     switch (code) {
     case CYAML_ERR_INVALID_KEY:
         named_path(complaint, name, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "unknown field");
+        return sr_config_reject(source, err, path, "unknown field");
     case CYAML_ERR_MAPPING_FIELD_MISSING:
         named_path(complaint, name, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "missing");
+        return sr_config_reject(source, err, path, "missing");
     case CYAML_ERR_INVALID_VALUE:
-        return refuse_value(source, complaint, err);
+        return reject_value(source, complaint, err);
     case CYAML_ERR_STRING_LENGTH_MIN:
         trace_path(complaint, 0, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "must not be empty");
+        return sr_config_reject(source, err, path, "must not be empty");
     case CYAML_ERR_STRING_LENGTH_MAX:
         trace_path(complaint, 0, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "longer than %d bytes", TEXT_MAX);
+        return sr_config_reject(source, err, path, "longer than %d bytes", TEXT_MAX);
     case CYAML_ERR_SEQUENCE_ENTRIES_MIN:
         trace_path(complaint, 1, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "needs at least one entry");
+        return sr_config_reject(source, err, path, "needs at least one entry");
     case CYAML_ERR_SEQUENCE_ENTRIES_MAX:
         trace_path(complaint, 1, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "at most %d entries", entries_max(path));
+        return sr_config_reject(source, err, path, "at most %d entries", entries_max(path));
     default:
         trace_path(complaint, 0, path, sizeof(path));
-        return sr_config_refuse(source, err, path, "%s", complaint->sentence);
+        return sr_config_reject(source, err, path, "%s", complaint->sentence);
     }
 }

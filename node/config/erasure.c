@@ -17,18 +17,18 @@ int sr_config_validate_erasure(const struct sr_config_source *source,
     for (unsigned i = 0; i < config->erasure.subjects_count; i++) {
         (void)snprintf(path, sizeof(path), "erasure.subjects[%u]", i);
         if (!sr_subject_pattern_is_valid(patterns[i])) {
-            return sr_config_refuse(source, err, path,
+            return sr_config_reject(source, err, path,
                                     "must be like \"person/*/\": up to %d ASCII characters, a "
                                     "slash at the end, and stars as whole segments",
                                     SR_SUBJECT_PATTERN_BYTES_MAX);
         }
         if (config->cluster.feature_level < SR_FEATURE_LEVEL_AUDIT) {
-            return sr_config_refuse(source, err, path, "needs cluster.feature_level %d",
+            return sr_config_reject(source, err, path, "needs cluster.feature_level %d",
                                     SR_FEATURE_LEVEL_AUDIT);
         }
         for (unsigned k = 0; k < i; k++) {
             if (sr_subject_patterns_overlap(patterns[k], patterns[i])) {
-                return sr_config_refuse(
+                return sr_config_reject(
                     source, err, path,
                     "overlaps erasure.subjects[%u]: a record has only one subject", k);
             }

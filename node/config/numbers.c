@@ -115,7 +115,7 @@ int sr_config_check_number(const struct sr_config_source *source, const char *pa
     uint64_t value = 0;
     if (field->scalar == NULL || !parse_number(field->scalar, &value) || value < min ||
         value > max) {
-        return sr_config_refuse(source, err, path,
+        return sr_config_reject(source, err, path,
                                 "must be a whole number from %" PRIu64 " to %" PRIu64, min, max);
     }
     return SR_OK;

@@ -158,15 +158,15 @@ static int check_times(const struct sr_config_source *source,
         int at = sr_config_time_of_day(offsite->times[i]);
         (void)snprintf(path, sizeof(path), PATH_START "times[%u]", i);
         if (at < 0) {
-            return sr_config_refuse(source, err, path, "must be HH:MM, from 00:00 to 23:59");
+            return sr_config_reject(source, err, path, "must be HH:MM, from 00:00 to 23:59");
         }
         if (at <= before) {
-            return sr_config_refuse(source, err, path, "must be later than the one before it");
+            return sr_config_reject(source, err, path, "must be later than the one before it");
         }
         before = at;
     }
     if (offsite->times_count > 0 && offsite->every_ms > 0) {
-        return sr_config_refuse(source, err, PATH_START "every_ms",
+        return sr_config_reject(source, err, PATH_START "every_ms",
                                 "offsite.times is given too: only one of the two may be");
     }
     return SR_OK;
@@ -179,17 +179,17 @@ static int check_files(const struct sr_config_source *source,
     for (unsigned i = 0; i < offsite->recovery_keys_count; i++) {
         if (offsite->recovery_keys[i][0] != '/') {
             (void)snprintf(path, sizeof(path), PATH_START "recovery_keys[%u]", i);
-            return sr_config_refuse(source, err, path, "must be an absolute path");
+            return sr_config_reject(source, err, path, "must be an absolute path");
         }
     }
     for (unsigned i = 0; i < offsite->targets_count; i++) {
         const struct sr_config_target *target = &offsite->targets[i];
         if (target->credentials_file != NULL && target->credentials_file[0] != '/') {
-            return sr_config_refuse(source, err, target_path(path, i, "credentials_file"),
+            return sr_config_reject(source, err, target_path(path, i, "credentials_file"),
                                     "must be an absolute path");
         }
         if (target->ca_file != NULL && target->ca_file[0] != '/') {
-            return sr_config_refuse(source, err, target_path(path, i, "ca_file"),
+            return sr_config_reject(source, err, target_path(path, i, "ca_file"),
                                     "must be an absolute path");
         }
     }
@@ -207,7 +207,7 @@ static int check_region(const struct sr_config_source *source,
     const char *region = offsite->targets[i].region;
     char path[SR_CONFIG_PATH_MAX];
     if (region == NULL) {
-        return sr_config_refuse(source, err, target_path(path, i, "region"),
+        return sr_config_reject(source, err, target_path(path, i, "region"),
                                 "missing, and offsite.regions_allowed demands one");
     }
     for (unsigned k = 0; k < offsite->regions_allowed_count; k++) {
@@ -215,7 +215,7 @@ static int check_region(const struct sr_config_source *source,
             return SR_OK;
         }
     }
-    return sr_config_refuse(source, err, target_path(path, i, "region"),
+    return sr_config_reject(source, err, target_path(path, i, "region"),
                             "\"%s\" is none of offsite.regions_allowed", region);
 }
 
@@ -256,11 +256,11 @@ static int check_opens(const struct sr_config_source *source,
         status = sr_config_open_subject_keys(offsite, &offsite->targets[i], &target, &reason);
         sr_target_close(target);
     }
-    if (status != SR_INVALID && status != SR_REFUSED) {
+    if (status != SR_INVALID && status != SR_REJECTED) {
         return SR_OK;
     }
     char path[SR_CONFIG_PATH_MAX];
-    return sr_config_refuse(source, err, target_path(path, i, ""), "%s", reason.text);
+    return sr_config_reject(source, err, target_path(path, i, ""), "%s", reason.text);
 }
 
 static int check_target(const struct sr_config_source *source,
@@ -269,29 +269,29 @@ static int check_target(const struct sr_config_source *source,
     const struct sr_config_target *target = &offsite->targets[i];
     char path[SR_CONFIG_PATH_MAX];
     if (!sr_is_name(target->name)) {
-        return sr_config_refuse(source, err, target_path(path, i, "name"),
+        return sr_config_reject(source, err, target_path(path, i, "name"),
                                 "must be 1 to %d of a-z, 0-9 and '-', the first and last not '-'",
                                 SR_NAME_BYTES_MAX);
     }
     for (unsigned k = 0; k < i; k++) {
         if (strcmp(target->name, offsite->targets[k].name) == 0) {
-            return sr_config_refuse(source, err, target_path(path, i, "name"),
+            return sr_config_reject(source, err, target_path(path, i, "name"),
                                     "\"%s\" is already offsite.targets[%u]", target->name, k);
         }
         if (is_same_url(target->url, offsite->targets[k].url) &&
             is_same_text(target->endpoint, offsite->targets[k].endpoint)) {
-            return sr_config_refuse(source, err, target_path(path, i, "url"),
+            return sr_config_reject(source, err, target_path(path, i, "url"),
                                     "offsite.targets[%u] has the same place: their backups would "
                                     "get the same numbers",
                                     k);
         }
     }
     if (strncmp(target->url, "s3://", 5) != 0 && strncmp(target->url, "file:///", 8) != 0) {
-        return sr_config_refuse(source, err, target_path(path, i, "url"),
+        return sr_config_reject(source, err, target_path(path, i, "url"),
                                 "must be s3://BUCKET/PREFIX or file:///DIRECTORY");
     }
     if ((target->lock == SR_TARGET_LOCK_NONE) != (target->lock_days == 0)) {
-        return sr_config_refuse(source, err, target_path(path, i, "lock_days"),
+        return sr_config_reject(source, err, target_path(path, i, "lock_days"),
                                 "lock and lock_days belong together");
     }
     int status = check_region(source, offsite, i, err);
@@ -307,7 +307,7 @@ static int check_retention(const struct sr_config_source *source,
                     offsite->retention.monthly + offsite->retention.yearly + 1;
     size_t room = sr_config_backup_capacity(offsite->targets_count);
     if (kept > room) {
-        return sr_config_refuse(source, err, PATH_START "retention.last",
+        return sr_config_reject(source, err, PATH_START "retention.last",
                                 "last, daily, monthly and yearly are too many together: there is "
                                 "room for %zu backups of each target",
                                 room - 1);

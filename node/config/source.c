@@ -82,7 +82,7 @@ struct walk {
     char path[SR_CONFIG_PATH_MAX];
 };
 
-static int refuse_at(const struct sr_config_source *source, struct sr_err *err, size_t line,
+static int reject_at(const struct sr_config_source *source, struct sr_err *err, size_t line,
                      const char *reason)
 {
     return sr_err_set(err, SR_INVALID, "%s:%zu: %s", source->file, line, reason);
@@ -105,7 +105,7 @@ static int add_field(struct walk *walk, size_t line, const char *scalar, struct 
 {
     struct sr_config_source *source = walk->source;
     if (source->field_count == FIELDS_MAX) {
-        return refuse_at(source, err, line, "more fields than any configuration has");
+        return reject_at(source, err, line, "more fields than any configuration has");
     }
     struct sr_config_field *field = &source->fields[source->field_count++];
     field->path = sr_strdup(walk->path);
@@ -130,7 +130,7 @@ static size_t begin_value(struct walk *walk, size_t line)
 static int on_scalar(struct walk *walk, size_t line, const char *text, struct sr_err *err)
 {
     if (walk->depth == 0) {
-        return refuse_at(walk->source, err, line, "expected a mapping of fields");
+        return reject_at(walk->source, err, line, "expected a mapping of fields");
     }
     struct level *level = &walk->levels[walk->depth - 1];
     if (!level->is_list && !level->has_key) {
@@ -149,18 +149,18 @@ static int on_scalar(struct walk *walk, size_t line, const char *text, struct sr
 static int on_open(struct walk *walk, size_t line, bool is_list, struct sr_err *err)
 {
     if (walk->depth == DEPTH_MAX) {
-        return refuse_at(walk->source, err, line, "nested deeper than any configuration is");
+        return reject_at(walk->source, err, line, "nested deeper than any configuration is");
     }
     if (walk->depth == 0) {
         if (is_list) {
-            return refuse_at(walk->source, err, line, "expected a mapping of fields");
+            return reject_at(walk->source, err, line, "expected a mapping of fields");
         }
         walk->levels[walk->depth++] = (struct level){0};
         return SR_OK;
     }
     struct level *outer = &walk->levels[walk->depth - 1];
     if (!outer->is_list && !outer->has_key) {
-        return refuse_at(walk->source, err, line, "the name of a field must be text");
+        return reject_at(walk->source, err, line, "the name of a field must be text");
     }
     int status = add_field(walk, begin_value(walk, line), NULL, err);
     walk->levels[walk->depth++] =
@@ -184,10 +184,10 @@ static int on_event(struct walk *walk, const yaml_event_t *event, struct sr_err 
         walk->depth--;
         return SR_OK;
     case YAML_ALIAS_EVENT:
-        return refuse_at(walk->source, err, line, "aliases are not supported");
+        return reject_at(walk->source, err, line, "aliases are not supported");
     case YAML_DOCUMENT_START_EVENT:
         if (walk->source->field_count > 0) {
-            return refuse_at(walk->source, err, line, "a second document; one is expected");
+            return reject_at(walk->source, err, line, "a second document; one is expected");
         }
         return SR_OK;
     default:
@@ -201,7 +201,7 @@ static int walk_events(struct walk *walk, yaml_parser_t *parser, struct sr_err *
         yaml_event_t event;
         if (!yaml_parser_parse(parser, &event)) {
             size_t line = parser->problem_mark.line + 1;
-            return refuse_at(walk->source, err, line,
+            return reject_at(walk->source, err, line,
                              parser->problem == NULL ? "not YAML" : parser->problem);
         }
         yaml_event_type_t type = event.type;
@@ -221,7 +221,7 @@ int sr_config_source_open(struct sr_config_source *source, const char *file, str
         return status;
     }
     if (source->text.size == 0) {
-        return refuse_at(source, err, 1, "the file has no fields");
+        return reject_at(source, err, 1, "the file has no fields");
     }
     yaml_parser_t parser;
     if (!yaml_parser_initialize(&parser)) {
@@ -233,7 +233,7 @@ int sr_config_source_open(struct sr_config_source *source, const char *file, str
     status = walk_events(&walk, &parser, err);
     yaml_parser_delete(&parser);
     if (status == SR_OK && source->field_count == 0) {
-        return refuse_at(source, err, 1, "the file has no fields");
+        return reject_at(source, err, 1, "the file has no fields");
     }
     return status;
 }
@@ -281,7 +281,7 @@ static unsigned line_of(const struct sr_config_source *source, const char *path)
     }
 }
 
-int sr_config_refuse(const struct sr_config_source *source, struct sr_err *err, const char *path,
+int sr_config_reject(const struct sr_config_source *source, struct sr_err *err, const char *path,
                      const char *reason, ...)
 {
     char text[256];

@@ -40,7 +40,7 @@ const struct sr_config_field *sr_config_source_find(const struct sr_config_sourc
 
 /* Fill @err with "<file>:<line>: <path>: <reason>" and return SR_INVALID. When the file does not
  * have the field, the line is that of the nearest field around it. */
-int sr_config_refuse(const struct sr_config_source *source, struct sr_err *err, const char *path,
+int sr_config_reject(const struct sr_config_source *source, struct sr_err *err, const char *path,
                      const char *reason, ...) __attribute__((format(printf, 4, 5)));
 
 #endif

@@ -22,7 +22,7 @@ static int check_name(const struct sr_config_source *source, const char *path, c
     if (sr_is_name(text)) {
         return SR_OK;
     }
-    return sr_config_refuse(source, err, path,
+    return sr_config_reject(source, err, path,
                             "must be 1 to %d of a-z, 0-9 and '-', the first and last not '-'",
                             SR_NAME_BYTES_MAX);
 }
@@ -35,7 +35,7 @@ static int check_address(const struct sr_config_source *source, const char *path
     if (sr_is_address(text)) {
         return SR_OK;
     }
-    return sr_config_refuse(source, err, path,
+    return sr_config_reject(source, err, path,
                             "must be host:port or [address]:port, the port from 1 to 65535");
 }
 
@@ -62,7 +62,7 @@ static int check_url(const struct sr_config_source *source, const char *path, co
     if (sr_is_client_url(text)) {
         return SR_OK;
     }
-    return sr_config_refuse(source, err, path, "must be https://host:port, without a path");
+    return sr_config_reject(source, err, path, "must be https://host:port, without a path");
 }
 
 /* ---- Files ---- */
@@ -71,7 +71,7 @@ static int check_url(const struct sr_config_source *source, const char *path, co
 static int check_path(const struct sr_config_source *source, const char *path, const char *text,
                       struct sr_err *err)
 {
-    return text[0] == '/' ? SR_OK : sr_config_refuse(source, err, path, "must be an absolute path");
+    return text[0] == '/' ? SR_OK : sr_config_reject(source, err, path, "must be an absolute path");
 }
 
 static int check_master_key(const struct sr_config_source *source, const struct sr_config *config,
@@ -80,12 +80,12 @@ static int check_master_key(const struct sr_config_source *source, const struct 
     struct sr_master_key_source master_key = sr_config_master_key(config);
     int given = (master_key.file != NULL) + (master_key.command != NULL) + (master_key.credential != NULL);
     if (given != 1) {
-        return sr_config_refuse(source, err, sr_master_key_setting(&master_key),
+        return sr_config_reject(source, err, sr_master_key_setting(&master_key),
                                 "%s one of kek_file, kek_command and kek_credential",
                                 given == 0 ? "missing: give" : "give only");
     }
     if (master_key.credential != NULL && strchr(master_key.credential, '/') != NULL) {
-        return sr_config_refuse(source, err, "kek_credential", "must be a name, not a path");
+        return sr_config_reject(source, err, "kek_credential", "must be a name, not a path");
     }
     return master_key.file == NULL ? SR_OK : check_path(source, "kek_file", master_key.file, err);
 }
@@ -126,16 +126,16 @@ static int check_unique(const struct sr_config_source *source, const struct sr_c
     for (unsigned j = 0; j < i; j++) {
         const struct sr_config_member *other = &config->cluster.members[j];
         if (strcmp(member->name, other->name) == 0) {
-            return sr_config_refuse(source, err, member_path(path, sizeof(path), i, "name"),
+            return sr_config_reject(source, err, member_path(path, sizeof(path), i, "name"),
                                     "\"%s\" is already cluster.members[%u]", member->name, j);
         }
         if (strcmp(member->peer_address, other->peer_address) == 0) {
-            return sr_config_refuse(source, err, member_path(path, sizeof(path), i, "peer_address"),
+            return sr_config_reject(source, err, member_path(path, sizeof(path), i, "peer_address"),
                                     "\"%s\" is already that of cluster.members[%u]",
                                     member->peer_address, j);
         }
         if (member->id == other->id || member->id == 0) {
-            return sr_config_refuse(source, err, member_path(path, sizeof(path), i, "name"),
+            return sr_config_reject(source, err, member_path(path, sizeof(path), i, "name"),
                                     "its id is already taken: choose another name");
         }
     }
@@ -168,7 +168,7 @@ static int check_join(const struct sr_config_source *source, const struct sr_con
 {
     const struct sr_config_join *join = config->cluster.join;
     if (config->cluster.members_count != 1) {
-        return sr_config_refuse(source, err, "cluster.members",
+        return sr_config_reject(source, err, "cluster.members",
                                 "must be this node alone when it is to join");
     }
     for (unsigned i = 0; i < join->peers_count; i++) {
@@ -210,7 +210,7 @@ static int check_cluster(const struct sr_config_source *source, const struct sr_
         found = found || strcmp(config->cluster.members[i].name, config->name) == 0;
     }
     if (!found) {
-        return sr_config_refuse(source, err, "name", "\"%s\" is none of cluster.members",
+        return sr_config_reject(source, err, "name", "\"%s\" is none of cluster.members",
                                 config->name);
     }
     if (check_preferred_zones(source, config, err) != SR_OK) {
@@ -251,7 +251,7 @@ static int check_loopback_listen(const struct sr_config_source *source, const ch
     }
     return is_loopback(address)
                ? SR_OK
-               : sr_config_refuse(source, err, field, "\"%s\" is not a loopback address", address);
+               : sr_config_reject(source, err, field, "\"%s\" is not a loopback address", address);
 }
 
 static int check_client_certificates(const struct sr_config_source *source,
@@ -259,13 +259,13 @@ static int check_client_certificates(const struct sr_config_source *source,
 {
     static const char only_clients[] = "can be optional on the client port only";
     if (config->peer.tls.client_certificate_optional) {
-        return sr_config_refuse(source, err, "peer.tls.client_certificates", only_clients);
+        return sr_config_reject(source, err, "peer.tls.client_certificates", only_clients);
     }
     if (config->admin.tls != NULL && config->admin.tls->client_certificate_optional) {
-        return sr_config_refuse(source, err, "admin.tls.client_certificates", only_clients);
+        return sr_config_reject(source, err, "admin.tls.client_certificates", only_clients);
     }
     if (config->client.tls.client_certificate_optional && !config->login.required) {
-        return sr_config_refuse(source, err, "client.tls.client_certificates",
+        return sr_config_reject(source, err, "client.tls.client_certificates",
                                 "can be optional only with login.required: true");
     }
     return SR_OK;
@@ -287,7 +287,7 @@ static int check_ports(const struct sr_config_source *source, const struct sr_co
         return check_tls(source, "admin", config->admin.tls, err);
     }
     if (!is_loopback(config->admin.listen)) {
-        return sr_config_refuse(source, err, "admin.listen",
+        return sr_config_reject(source, err, "admin.listen",
                                 "\"%s\" is not a loopback address, so admin.tls is required",
                                 config->admin.listen);
     }
@@ -308,21 +308,21 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         return SR_INVALID;
     }
     if (config->storage.keep_history_ms > 0 && config->storage.keep_history_revisions > 0) {
-        return sr_config_refuse(source, err, "storage.keep_history_revisions",
+        return sr_config_reject(source, err, "storage.keep_history_revisions",
                                 "storage.keep_history_ms is set: only one of the two can be");
     }
     if (config->audit.reads_count > 0 && !config->audit.enabled) {
-        return sr_config_refuse(source, err, "audit.reads",
+        return sr_config_reject(source, err, "audit.reads",
                                 "nothing is recorded without audit.enabled: true");
     }
     if (config->peer.tick_ms * 3 > config->peer.election_timeout_ms) {
-        return sr_config_refuse(source, err, "peer.tick_ms",
+        return sr_config_reject(source, err, "peer.tick_ms",
                                 "%u is more than a third of peer.election_timeout_ms (%u)",
                                 config->peer.tick_ms, config->peer.election_timeout_ms);
     }
     if (config->image.bytes_per_second != 0 &&
         config->image.bytes_per_second < SR_SNAPSHOT_RATE_MIN) {
-        return sr_config_refuse(source, err, "image.bytes_per_second",
+        return sr_config_reject(source, err, "image.bytes_per_second",
                                 "%" PRIu64 " is too slow for any image to arrive: at least %d, "
                                 "or 0 for no limit",
                                 config->image.bytes_per_second, SR_SNAPSHOT_RATE_MIN);

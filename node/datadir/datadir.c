@@ -84,7 +84,7 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
                            : sr_bootstrap_cluster_id(config->cluster.id, &dir->initial);
     if (dir->cluster_id != cluster) {
         return sr_err_set(
-            err, SR_REFUSED,
+            err, SR_REJECTED,
             "data_dir %s belongs to another cluster (%016" PRIx64
             "): cluster.name or the names in cluster.members have changed since its first start, "
             "as \"%s\". Change them back, or move it aside if that start was a mistake. To add "
@@ -92,7 +92,7 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
             dir->path, dir->cluster_id, dir->cluster_name);
     }
     if (dir->member_id != member) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "data_dir %s belongs to another member (%016" PRIx64
                           "; the configuration makes %016" PRIx64 "): check name and data_dir",
                           dir->path, dir->member_id, member);

@@ -54,7 +54,7 @@ int sr_datadir_begin_bootstrap(const struct sr_config *config, int *ret_lock_fd,
                                struct sr_bootstrap_state *ret, struct sr_err *err);
 /* Open the directory of @config, take its lock, open its keyring with the KEK. A new directory is
  * initialized only after a join or a completed bootstrap.
- * SR_REFUSED (in use; another cluster's or member's), SR_REMOVED, SR_FORMAT (newer, or not ours),
+ * SR_REJECTED (in use; another cluster's or member's), SR_REMOVED, SR_FORMAT (newer, or not ours),
  * SR_KEY, SR_CORRUPT (a part is missing), SR_IO. */
 int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err);
 /* The checks of sr_datadir_open that need neither lock nor key, with its errors. Only reads.
@@ -62,7 +62,7 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
 int sr_datadir_check(const struct sr_config *config, struct sr_datadir *ret_dir,
                      struct sr_err *err);
 /* Check that the format file, the keyring, DIR/joined, and the lock of the open @dir are unchanged.
- * SR_CORRUPT; SR_REFUSED: only the lock is lost; SR_IO, SR_NO_SPACE: unknown. Any thread that may
+ * SR_CORRUPT; SR_REJECTED: only the lock is lost; SR_IO, SR_NO_SPACE: unknown. Any thread that may
  * block; @err is not NULL. */
 int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *config,
                       struct sr_err *err);

@@ -249,7 +249,7 @@ static int clean_up(struct installation *installation, struct sr_err *err)
 }
 
 /* The snapshot cannot be used, and the old state is whole: go on without it. */
-static int refuse_snapshot(struct installation *installation, const char *reason,
+static int reject_snapshot(struct installation *installation, const char *reason,
                            struct sr_err *err)
 {
     sr_log(SR_LOG_WARN, "node", "an image that came is not taken", "reason=\"%s\"", reason);
@@ -283,7 +283,7 @@ static int install(struct installation *installation, struct sr_err *err)
         installation, staged ? installation->paths.staged : installation->dir->state_path, err);
     if (status != SR_OK) {
         return staged && whole && err->status != SR_NO_SPACE
-                   ? refuse_snapshot(installation, err->text, err)
+                   ? reject_snapshot(installation, err->text, err)
                    : status;
     }
     status = open_log(installation, err);
@@ -294,7 +294,7 @@ static int install(struct installation *installation, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    return beyond ? refuse_snapshot(installation, "the log is ahead of it", err)
+    return beyond ? reject_snapshot(installation, "the log is ahead of it", err)
                   : take_over(installation, staged, err);
 }
 

@@ -151,7 +151,7 @@ int sr_joined_take(struct sr_config *config, const Strongroom__JoinReply *joined
 {
     const struct sr_config_member *own = sr_config_self(config);
     if (strcmp(find_member(joined, joined->member_id)->name, config->name) != 0) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "data_dir %s has joined its cluster as member \"%.64s\", not as \"%s\"",
                           config->data_dir, find_member(joined, joined->member_id)->name,
                           config->name);

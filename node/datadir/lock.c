@@ -41,7 +41,7 @@ int sr_datadir_lock(const char *dir, int *ret_fd, struct sr_err *err)
     }
     close(fd);
     return error == EWOULDBLOCK
-               ? sr_err_set(err, SR_REFUSED, "data_dir %s is in use by another strongroomd", dir)
+               ? sr_err_set(err, SR_REJECTED, "data_dir %s is in use by another strongroomd", dir)
                : sr_err_errno(err, SR_IO, error, "lock %s/lock", dir);
 }
 

@@ -9,7 +9,7 @@
 
 #include "base/err.h"
 
-/* Take the lock of @dir, until @ret_fd is closed. Blocks for up to 0.2 s. SR_REFUSED (it is in
+/* Take the lock of @dir, until @ret_fd is closed. Blocks for up to 0.2 s. SR_REJECTED (it is in
  * use), SR_IO. */
 int sr_datadir_lock(const char *dir, int *ret_fd, struct sr_err *err);
 /* Whether somebody is known to hold it. Creates nothing. */

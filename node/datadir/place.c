@@ -162,7 +162,7 @@ static int each(const struct sr_place *place, const char *dir,
                                           : status;
 }
 
-static int refuse_name(const struct sr_place *place, const char *dir, const char *name, void *arg,
+static int reject_entry(const struct sr_place *place, const char *dir, const char *name, void *arg,
                        struct sr_err *err)
 {
     (void)arg;
@@ -174,7 +174,7 @@ static int refuse_name(const struct sr_place *place, const char *dir, const char
 
 int sr_place_check(const struct sr_place *place, struct sr_err *err)
 {
-    return each(place, place->path, refuse_name, NULL, err);
+    return each(place, place->path, reject_entry, NULL, err);
 }
 
 /* ---- Whose it is ---- */

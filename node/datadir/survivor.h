@@ -31,7 +31,7 @@ struct sr_survivor {
 };
 
 /* Lock @dir, so that no node starts on it. Copy it to @copy, which must not exist, and open the
- * copy. Close @ret in any case, also after an error. SR_REFUSED: a node runs on it. SR_KEY,
+ * copy. Close @ret in any case, also after an error. SR_REJECTED: a node runs on it. SR_KEY,
  * SR_CORRUPT, SR_IO, SR_NO_SPACE. */
 int sr_survivor_open(const char *dir, struct sr_master_key_source master_key, const char *copy,
                      struct sr_survivor *ret, struct sr_err *err);

@@ -48,7 +48,7 @@ int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *conf
     (void)snprintf(path, sizeof(path), "%s/lock", dir->path);
     status = sr_file_verify_open(path, dir->lock_fd, err);
     if (status == SR_CORRUPT) {
-        status = err->status = SR_REFUSED;
+        status = err->status = SR_REJECTED;
     }
     return status;
 }

@@ -64,7 +64,7 @@ int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, str
     if (status == SR_OK) {
         status = catalog->epoch > 0
                      ? propose_new_secret(rotation, catalog, actor, err)
-                     : sr_err_set(err, SR_REFUSED,
+                     : sr_err_set(err, SR_REJECTED,
                                   "there is no archive secret: the cluster makes no backups");
     }
     strongroom__offsite_record__free_unpacked(catalog, NULL);

@@ -86,14 +86,14 @@ static int take_turn(struct sr_rotation *rotation, struct sr_err *err)
         return SR_AGAIN;
     }
     if (sr_rotation_now_ms() >= rotation->ask_after_ms) {
-        if (sr_rotation_check_source(rotation, &rotation->refusal) == SR_OK &&
-            sr_turn_ask(rotation, true, &rotation->refusal) == SR_OK) {
+        if (sr_rotation_check_source(rotation, &rotation->rejection) == SR_OK &&
+            sr_turn_ask(rotation, true, &rotation->rejection) == SR_OK) {
             rotation->is_reencrypted = true;
             return SR_OK;
         }
         rotation->ask_after_ms = sr_rotation_now_ms() + ASK_AGAIN_MS;
     }
-    return sr_err_set(err, SR_AGAIN, "%s", rotation->refusal.text);
+    return sr_err_set(err, SR_AGAIN, "%s", rotation->rejection.text);
 }
 
 int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)

@@ -32,7 +32,7 @@ struct sr_rotation {
     uint64_t turn_since_ms; /* since when it has that epoch */
     bool has_turn;
     uint64_t ask_after_ms; /* the lock is not requested before this, because of: */
-    struct sr_err refusal;
+    struct sr_err rejection;
     uint64_t uses_saved;
     struct sr_defragment_run {
         uint64_t number;    /* the last request that it serves; 0: none runs */
@@ -61,7 +61,7 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err);
 
 /* rotation.c */
-/* SR_REFUSED: the cluster's feature level is too low for new keys. */
+/* SR_REJECTED: the cluster's feature level is too low for new keys. */
 int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *err);
 /* The outcome of a proposal as SR_OK or SR_AGAIN. */
 int sr_rotation_outcome(enum sr_api_error error, struct sr_err *err);

@@ -45,7 +45,7 @@ static int audit(struct sr_rotation *rotation, const char *operation, const char
     enum sr_api_error error = sr_proposer_audit(rotation->options.proposer, operation, detail,
                                                 actor, SR_REQUEST_TIMEOUT_MS);
     return error == SR_API_NONE ? SR_OK
-                                : sr_err_set(err, SR_REFUSED, "the audit log cannot record it: %s",
+                                : sr_err_set(err, SR_REJECTED, "the audit log cannot record it: %s",
                                              sr_api_error_text(error));
 }
 

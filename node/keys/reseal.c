@@ -63,7 +63,7 @@ static int make_place(const struct sr_reencrypt *reencrypt, struct sr_err *err)
     }
     if (lstat(reencrypt->dir->state_path, &theirs) != 0 || !S_ISDIR(theirs.st_mode) ||
         theirs.st_dev != ours.st_dev) {
-        return sr_err_set(err, SR_REFUSED, "%s is a link or a mount point, and cannot be replaced",
+        return sr_err_set(err, SR_REJECTED, "%s is a link or a mount point, and cannot be replaced",
                           reencrypt->dir->state_path);
     }
     return exchange(state, probe, err);

@@ -24,7 +24,7 @@ int sr_rotation_check_level(const struct sr_rotation *rotation, struct sr_err *e
 {
     return sr_controller_feature_level(rotation->options.controller) >= SR_FEATURE_LEVEL_AUDIT
                ? SR_OK
-               : sr_err_set(err, SR_REFUSED, "not all members are known to be at feature level %d",
+               : sr_err_set(err, SR_REJECTED, "not all members are known to be at feature level %d",
                             SR_FEATURE_LEVEL_AUDIT);
 }
 

@@ -45,7 +45,7 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy);
 
 /* Change the master key, the data key or the archive secret, in the name of @actor. Returns when
  * the new key is in use. SR_NOT_FOUND: the source has no new master key. SR_KEY: the source failed.
- * SR_REFUSED, SR_AGAIN, SR_IO, SR_NO_SPACE. Blocks. Any thread but a loop. */
+ * SR_REJECTED, SR_AGAIN, SR_IO, SR_NO_SPACE. Blocks. Any thread but a loop. */
 int sr_rotation_change(struct sr_rotation *rotation, enum sr_key_kind kind, const char *actor,
                        struct sr_err *err);
 /* The keys as they are now; release the list with sr_free. Does not block. Any thread. */

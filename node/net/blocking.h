@@ -27,7 +27,7 @@ struct sr_blocking_target {
     const char *server_name;
 };
 
-/* SR_INVALID (no such address), SR_NETWORK, SR_TIMEOUT, SR_REFUSED (a certificate), SR_CLOSED.
+/* SR_INVALID (no such address), SR_NETWORK, SR_TIMEOUT, SR_REJECTED (a certificate), SR_CLOSED.
  * @stop lives as long as the connection. */
 int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *tls,
                         const atomic_bool *stop, unsigned timeout_ms, struct sr_blocking **ret,
@@ -35,7 +35,7 @@ int sr_blocking_connect(const struct sr_blocking_target *target, struct sr_tls *
 void sr_blocking_close(struct sr_blocking *blocking); /* NULL is fine */
 
 /* Move exactly @size bytes. SR_NETWORK when the connection broke or the other side closed it,
- * SR_REFUSED when the other side refused us in TLS, SR_TIMEOUT when some bytes are still missing
+ * SR_REJECTED when the other side refused us in TLS, SR_TIMEOUT when some bytes are still missing
  * after @timeout_ms, SR_CLOSED. */
 int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsigned timeout_ms,
                      struct sr_err *err);

@@ -36,7 +36,7 @@ struct sr_stream_events {
     /* May be NULL. The socket did not take all of a flush, but by now only SR_STREAM_LOW_BYTES or
      * less wait: it is time to produce more. */
     void (*on_drain)(void *arg, struct sr_stream *stream);
-    /* @reason->status: SR_OK for a clean end by either side, SR_NETWORK, SR_REFUSED (TLS: the
+    /* @reason->status: SR_OK for a clean end by either side, SR_NETWORK, SR_REJECTED (TLS: the
      * text says which check failed), SR_TIMEOUT (handshake). The stream is freed on return. */
     void (*on_close)(void *arg, struct sr_stream *stream, const struct sr_err *reason);
 };

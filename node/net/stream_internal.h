@@ -28,7 +28,7 @@
 
 /* How long CLOSING may take: with data to deliver, and with nothing but a refusal. */
 #define STREAM_CLOSE_TIMEOUT_MS  5000
-#define STREAM_REFUSE_TIMEOUT_MS 1000
+#define STREAM_REJECT_TIMEOUT_MS 1000
 /* How long to listen for the reason of a failed write. */
 #define STREAM_BROKEN_TIMEOUT_MS 1000
 /* An empty buffer that is larger than this is freed. */
@@ -94,7 +94,7 @@ void stream_process(struct sr_stream *stream);
 /* The work of sr_stream_resume: first read what was held, then the socket again. */
 void stream_resume_now(struct sr_stream *stream);
 /* End because TLS failed. The alert that OpenSSL wrote goes out first. */
-void stream_refuse(struct sr_stream *stream, const struct sr_err *reason);
+void stream_reject(struct sr_stream *stream, const struct sr_err *reason);
 
 /* stream_write.c */
 /* Give the sealed records to the socket. */
@@ -112,7 +112,7 @@ struct sr_blocking *blocking_take(int fd, SSL *ssl, const atomic_bool *stop);
 SSL *stream_ssl_new(struct sr_stream *stream);
 /* Why an SSL call failed: SR_OK when it only wants more bytes. */
 int stream_tls_failure(struct sr_stream *stream, int ssl_error, struct sr_err *err);
-/* After the handshake: check that the other side is who it must be. SR_OK or SR_REFUSED. */
+/* After the handshake: check that the other side is who it must be. SR_OK or SR_REJECTED. */
 int stream_tls_verify(struct sr_stream *stream, struct sr_err *err);
 
 #endif

@@ -18,7 +18,7 @@
 static _Thread_local uint8_t shared_cipher[SHARED_BYTES];
 static _Thread_local uint8_t shared_plain[SHARED_BYTES];
 
-void stream_refuse(struct sr_stream *stream, const struct sr_err *reason)
+void stream_reject(struct sr_stream *stream, const struct sr_err *reason)
 {
     sr_check(reason->status != SR_OK); /* otherwise the owner would take it for a clean end */
     if (stream->state >= STREAM_CLOSING) {
@@ -26,7 +26,7 @@ void stream_refuse(struct sr_stream *stream, const struct sr_err *reason)
     }
     stream->reason = *reason;
     sr_buf_clear(&stream->plain);
-    stream_say_goodbye(stream, STREAM_REFUSE_TIMEOUT_MS);
+    stream_say_goodbye(stream, STREAM_REJECT_TIMEOUT_MS);
 }
 
 /* True when the stream is open now and may read data. */
@@ -40,12 +40,12 @@ static bool handshake_step(struct sr_stream *stream)
         if (status == SR_OK) {
             stream_send(stream); /* our part of the handshake */
         } else {
-            stream_refuse(stream, &err);
+            stream_reject(stream, &err);
         }
         return false;
     }
     if (stream_tls_verify(stream, &err) != SR_OK) {
-        stream_refuse(stream, &err);
+        stream_reject(stream, &err);
         return false;
     }
     stream->state = STREAM_OPEN;
@@ -102,7 +102,7 @@ static bool read_step(struct sr_stream *stream)
         return false;
     }
     if (status != SR_OK) {
-        stream_refuse(stream, &err);
+        stream_reject(stream, &err);
     } else if (is_end) {
         end_cleanly(stream);
     }

@@ -194,7 +194,7 @@ enum sr_tls_standing sr_stream_standing(struct sr_stream *stream)
 {
     if (stream->state == STREAM_OPEN &&
         sr_tls_review(stream->ssl, &stream->review) == SR_TLS_REVOKED) {
-        stream_abort(stream, SR_REFUSED, "TLS: the certificate of the other side was revoked");
+        stream_abort(stream, SR_REJECTED, "TLS: the certificate of the other side was revoked");
     }
     return stream->review.standing;
 }

@@ -68,7 +68,7 @@ static bool encrypt_plain(struct sr_stream *stream)
         stream->is_tls_failed = true;
         sr_err_set(&err, SR_NETWORK, "TLS: cannot write now");
     }
-    stream_refuse(stream, &err);
+    stream_reject(stream, &err);
     return false;
 }
 

@@ -44,12 +44,12 @@ struct sr_tls_faults {
 /* Runs the checks that members and clients will run on the certificate of @bundle (decision 0075).
  * Takes milliseconds. */
 void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faults *ret);
-/* SR_REFUSED: @fresh has an older list or a fault that @old does not have, or members that still
+/* SR_REJECTED: @fresh has an older list or a fault that @old does not have, or members that still
  * use files like @old could not connect to it. @is_requested: an operator has asked for the switch,
  * on all nodes. */
 int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                                bool is_requested, struct sr_err *err);
-/* SR_REFUSED: @fresh has lists, but for a CA that stays it has none, or an older one than @old. */
+/* SR_REJECTED: @fresh has lists, but for a CA that stays it has none, or an older one than @old. */
 int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                               struct sr_err *err);
 /* Whether its lists name its own certificate. */

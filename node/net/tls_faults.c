@@ -30,7 +30,7 @@ static void check_dates(const struct sr_tls_bundle *bundle, struct sr_err *fault
         const X509 *certificate = sk_X509_value(bundle->chain, i);
         if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0 ||
             X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0) {
-            sr_err_set(fault, SR_REFUSED, "%s is not valid now: renew it, or set the clock",
+            sr_err_set(fault, SR_REJECTED, "%s is not valid now: renew it, or set the clock",
                        i == 0 ? "the certificate" : "a CA in the certificate file");
             return;
         }
@@ -58,7 +58,7 @@ static void check_usage(const struct sr_tls_bundle *bundle, struct sr_err *fault
         missing = "clientAuth, which a member needs to connect to other members";
     }
     if (missing != NULL) {
-        sr_err_set(fault, SR_REFUSED, "the certificate or its chain does not allow %s", missing);
+        sr_err_set(fault, SR_REJECTED, "the certificate or its chain does not allow %s", missing);
     }
 }
 
@@ -87,7 +87,7 @@ static void check_key(const struct sr_tls_bundle *bundle, struct sr_err *fault)
         is_done = ERR_peek_error() == 0 && SSL_accept(server) == 1;
     }
     if (!is_done) {
-        sr_err_set(fault, SR_REFUSED, "a TLS 1.3 handshake with the certificate fails: %s",
+        sr_err_set(fault, SR_REJECTED, "a TLS 1.3 handshake with the certificate fails: %s",
                    sr_tls_take_reason());
     }
     SSL_free(server);
@@ -107,7 +107,7 @@ static void check_names(const struct sr_tls_bundle *bundle, struct sr_err *fault
 {
     const struct sr_tls_files *files = &bundle->files;
     if (is_peer_port(bundle) && !sr_tls_has_dns_name(leaf_of(bundle), files->member)) {
-        sr_err_set(fault, SR_REFUSED, "the certificate does not name this node");
+        sr_err_set(fault, SR_REJECTED, "the certificate does not name this node");
     }
     for (size_t i = 0; i < files->client_url_count; i++) {
         char host[SR_HOST_BYTES_MAX + 1];
@@ -117,7 +117,7 @@ static void check_names(const struct sr_tls_bundle *bundle, struct sr_err *fault
         }
         host[strcspn(host, "%")] = '\0'; /* the zone of an IPv6 address */
         if (!has_host(leaf_of(bundle), host)) {
-            sr_err_set(fault, SR_REFUSED, "the certificate does not name %s, a host in client_urls",
+            sr_err_set(fault, SR_REJECTED, "the certificate does not name %s, a host in client_urls",
                        host);
         }
     }
@@ -142,16 +142,16 @@ void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faul
     /* On the other ports, `ca` issues the clients' certificates, and maybe not ours. */
     int result = is_peer_port(bundle) ? verify(bundle, bundle) : X509_V_OK;
     if (result != X509_V_OK) {
-        sr_err_set(&ret->of[SR_TLS_FAULT_UNTRUSTED], SR_REFUSED,
+        sr_err_set(&ret->of[SR_TLS_FAULT_UNTRUSTED], SR_REJECTED,
                    "the CA refuses the certificate: %s", X509_verify_cert_error_string(result));
     }
     if (!bundle->files.crl_warns &&
         sr_tls_bundle_ends(bundle).crl.end <= (int64_t)(sr_clock_wall_ms() / 1000)) {
-        sr_err_set(&ret->of[SR_TLS_FAULT_LIST_EXPIRED], SR_REFUSED,
+        sr_err_set(&ret->of[SR_TLS_FAULT_LIST_EXPIRED], SR_REJECTED,
                    "a revocation list has expired: write a new one, or set crl_expired to warn");
     }
     if (sr_tls_bundle_is_revoked(bundle)) {
-        sr_err_set(&ret->of[SR_TLS_FAULT_REVOKED], SR_REFUSED, "the certificate is revoked");
+        sr_err_set(&ret->of[SR_TLS_FAULT_REVOKED], SR_REJECTED, "the certificate is revoked");
     }
     ERR_clear_error();
 }
@@ -168,7 +168,7 @@ static int check_new_faults(const struct sr_tls_bundle *old, const struct sr_tls
     }
     for (size_t i = 0; i < SR_TLS_FAULT_COUNT; i++) {
         if (after.of[i].status != SR_OK && before.of[i].status == SR_OK) {
-            return sr_err_set(err, SR_REFUSED, "%s", after.of[i].text);
+            return sr_err_set(err, SR_REJECTED, "%s", after.of[i].text);
         }
     }
     return SR_OK;
@@ -185,16 +185,16 @@ static int check_overlap(const struct sr_tls_bundle *old, const struct sr_tls_bu
     }
     int result = verify(fresh, fresh);
     if (result != X509_V_OK) {
-        return sr_err_set(err, SR_REFUSED, "the CA refuses the certificate: %s",
+        return sr_err_set(err, SR_REJECTED, "the CA refuses the certificate: %s",
                           X509_verify_cert_error_string(result));
     }
     if (verify(fresh, old) != X509_V_OK) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "the certificate and the CA change together, which would cut this node "
                           "off: first trust both CAs everywhere (docs/operations/change-ca.md)");
     }
     if (!is_requested && verify(old, fresh) != X509_V_OK) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "its CA is new, and other members may not trust it yet: run `strongroom "
                           "reload` once all members and clients have that CA");
     }
@@ -208,7 +208,7 @@ int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_
     if (status == SR_OK && (check_new_faults(old, fresh, err) != SR_OK ||
                             check_overlap(old, fresh, is_requested, err) != SR_OK)) {
         sr_err_prefix(err, "certificate %s", fresh->files.certificate);
-        return SR_REFUSED;
+        return SR_REJECTED;
     }
     return status;
 }

@@ -89,9 +89,9 @@ int64_t sr_tls_seconds(const ASN1_TIME *time);
 /* tls_peer.c */
 /* For a client, before its handshake: the server's certificate must have the DNS name @name. */
 void sr_tls_expect(SSL *ssl, const char *name);
-/* Why the last SSL call failed: SR_REFUSED or SR_NETWORK. Empties OpenSSL's queue of errors. */
+/* Why the last SSL call failed: SR_REJECTED or SR_NETWORK. Empties OpenSSL's queue of errors. */
 int sr_tls_explain(SSL *ssl, const char *server_name, struct sr_err *err);
-/* After the handshake: check that the other side is who it must be. SR_OK or SR_REFUSED. */
+/* After the handshake: check that the other side is who it must be. SR_OK or SR_REJECTED. */
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err);
 /* Whether the other side will find @name in @certificate. */

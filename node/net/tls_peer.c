@@ -23,11 +23,11 @@ void sr_tls_expect(SSL *ssl, const char *name)
 static int describe_verify(long verify, const char *server_name, struct sr_err *err)
 {
     if (verify == X509_V_ERR_HOSTNAME_MISMATCH || verify == X509_V_ERR_IP_ADDRESS_MISMATCH) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "TLS: the certificate of the other side does not carry the name %s",
                           server_name);
     }
-    return sr_err_set(err, SR_REFUSED, "TLS: the certificate of the other side: %s",
+    return sr_err_set(err, SR_REJECTED, "TLS: the certificate of the other side: %s",
                       X509_verify_cert_error_string(verify));
 }
 
@@ -39,21 +39,21 @@ int sr_tls_explain(SSL *ssl, const char *server_name, struct sr_err *err)
     bool is_certificate = is_ssl && ERR_GET_REASON(code) == SSL_R_CERTIFICATE_VERIFY_FAILED;
     const char *reason = sr_tls_take_reason();
     if (is_alert) {
-        return sr_err_set(err, SR_REFUSED, "TLS: the other side refused: %s", reason);
+        return sr_err_set(err, SR_REJECTED, "TLS: the other side refused: %s", reason);
     }
     long verify = SSL_get_verify_result(ssl);
     if (is_certificate && verify != X509_V_OK) {
         return describe_verify(verify, server_name, err);
     }
     bool is_open = SSL_is_init_finished(ssl) == 1;
-    return sr_err_set(err, is_open ? SR_NETWORK : SR_REFUSED, "TLS: %s", reason);
+    return sr_err_set(err, is_open ? SR_NETWORK : SR_REJECTED, "TLS: %s", reason);
 }
 
 int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *server_name,
                       struct sr_err *err)
 {
     if (SSL_get0_peer_certificate(ssl) == NULL && sr_tls_peer_verdict(ssl) != X509_V_OK) {
-        return sr_err_set(err, SR_REFUSED, "TLS: the other side showed no certificate");
+        return sr_err_set(err, SR_REJECTED, "TLS: the other side showed no certificate");
     }
     long verify = SSL_get_verify_result(ssl);
     if (verify == X509_V_OK) { /* the session may be resumed, or older than a reload */
@@ -64,7 +64,7 @@ int sr_tls_check_peer(const SSL *ssl, const struct sr_tls *tls, const char *serv
     }
     const char *wanted = (const char *)tls->alpn + 1; /* a client has one */
     if (!tls->is_server && tls->alpn_size > 0 && !sr_tls_speaks(ssl, wanted)) {
-        return sr_err_set(err, SR_REFUSED, "TLS: the other side does not speak %.255s", wanted);
+        return sr_err_set(err, SR_REJECTED, "TLS: the other side does not speak %.255s", wanted);
     }
     return SR_OK;
 }

@@ -160,7 +160,7 @@ int sr_tls_bundle_check_lists(const struct sr_tls_bundle *old, const struct sr_t
         }
         if (!is_kept) {
             return sr_err_set(
-                err, SR_REFUSED,
+                err, SR_REJECTED,
                 "revocation list %s: a CA's list is missing, or older than the one in force",
                 fresh->files.crl);
         }

@@ -119,7 +119,7 @@ static int status_of(Strongroom__Hello__Refusal code)
 {
     return code == STRONGROOM__HELLO__REFUSAL__REMOVED ? SR_REMOVED
            : code == STRONGROOM__HELLO__REFUSAL__BUSY  ? SR_LIMIT
-                                                       : SR_REFUSED;
+                                                       : SR_REJECTED;
 }
 
 static int check_response(const struct sr_bulk_options *options, const Strongroom__Hello *request,
@@ -138,14 +138,14 @@ static int check_response(const struct sr_bulk_options *options, const Strongroo
         return SR_OK; /* an older version refuses this purpose, but the answer shows that it runs */
     }
     if (hello->refusal[0] != '\0') {
-        return sr_err_set(err, is_match ? status_of(hello->refusal_code) : SR_REFUSED,
+        return sr_err_set(err, is_match ? status_of(hello->refusal_code) : SR_REJECTED,
                           "the member says: %.200s", hello->refusal);
     }
     if (!is_match) {
-        return sr_err_set(err, SR_REFUSED, "the answer is of another member or to another hello");
+        return sr_err_set(err, SR_REJECTED, "the answer is of another member or to another hello");
     }
     if (hello->format != SR_PEER_FORMAT || (hello->incompatible & ~SR_PEER_INCOMPATIBLE) != 0) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "peer format %" PRIu32 " with features 0x%" PRIx64 ", here it is %d",
                           hello->format, hello->incompatible, SR_PEER_FORMAT);
     }

@@ -31,7 +31,7 @@ struct sr_bulk_options {
 };
 
 /* Connect, say hello and read the answer. Errors as for sr_blocking_connect; SR_REMOVED when the
- * other side says that we were removed, SR_LIMIT when it is busy, SR_REFUSED with its reason. */
+ * other side says that we were removed, SR_LIMIT when it is busy, SR_REJECTED with its reason. */
 int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret,
                     struct sr_err *err);
 /* After that: the other side's hello. It is valid until the next sr_bulk_receive. */

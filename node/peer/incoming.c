@@ -34,16 +34,16 @@ static void report_stranger(struct sr_peers *peers, const char *address, const c
 }
 
 /* We refused a node that claims to be @member. Log each reason once. */
-static void report_refusal(struct member *member, const char *address, const char *reason)
+static void log_rejection(struct member *member, const char *address, const char *reason)
 {
-    sr_count(&member->metrics.refused_links, 1);
+    sr_count(&member->metrics.rejected_links, 1);
     char text[REASON_MAX];
     link_copy_printable(text, sizeof(text), reason);
     unsigned left_out = 0;
-    if (strcmp(text, member->refused) == 0 || !sr_log_rate_allows(&member->refusals, &left_out)) {
+    if (strcmp(text, member->rejected) == 0 || !sr_log_rate_allows(&member->rejections, &left_out)) {
         return;
     }
-    memcpy(member->refused, text, sizeof(text));
+    memcpy(member->rejected, text, sizeof(text));
     sr_log(SR_LOG_WARN, "peer", "link refused", "member=%s direction=in address=%s reason=\"%s\"",
            member->name, address, text);
 }
@@ -83,43 +83,43 @@ static void end_with_warning(struct incoming *incoming, const char *reason)
     incoming_close(incoming, true);
 }
 
-static void refuse_hello(struct incoming *incoming, const Strongroom__Hello *hello,
-                         const struct refusal *refusal)
+static void reject_hello(struct incoming *incoming, const Strongroom__Hello *hello,
+                         const struct rejection *rejection)
 {
-    sr_check(incoming->member == NULL && refusal->text[0] != '\0');
+    sr_check(incoming->member == NULL && rejection->text[0] != '\0');
     struct sr_peers *peers = incoming->peers;
     const char *address = sr_stream_peer_address(incoming->stream);
     struct member *claimed = members_find(peers, hello->member_id);
     if (claimed == NULL) {
-        report_stranger(peers, address, refusal->text);
+        report_stranger(peers, address, rejection->text);
     } else {
-        report_refusal(claimed, address, refusal->text);
+        log_rejection(claimed, address, rejection->text);
     }
-    link_respond_hello(peers, incoming->stream, hello, refusal);
+    link_respond_hello(peers, incoming->stream, hello, rejection);
     incoming_close(incoming, false);
 }
 
-/* Whether a connection for something else than consensus is welcome; clears or fills @refusal. */
+/* Whether a connection for something else than consensus is welcome; clears or fills @rejection. */
 static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello *hello,
-                       struct refusal *refusal)
+                       struct rejection *rejection)
 {
     struct sr_peers *peers = incoming->peers;
     bool is_join = hello->purpose == STRONGROOM__HELLO__PURPOSE__JOIN;
     bool is_probe = hello->purpose == STRONGROOM__HELLO__PURPOSE__PROBE;
     bool has_no_id = is_join || (is_probe && hello->member_id == 0);
-    bool is_known = has_no_id ? link_check_format(hello, refusal)
-                              : link_check_hello(peers, hello, incoming->stream, refusal) != NULL;
+    bool is_known = has_no_id ? link_check_format(hello, rejection)
+                              : link_check_hello(peers, hello, incoming->stream, rejection) != NULL;
     if (!is_known || is_probe) {
         return is_known;
     }
     if (peers->events.on_bulk == NULL ||
         (!is_join && hello->purpose != STRONGROOM__HELLO__PURPOSE__IMAGE)) {
-        link_refuse(refusal, STRONGROOM__HELLO__REFUSAL__FORMAT, "purpose %d is not known here",
+        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__FORMAT, "purpose %d is not known here",
                     (int)hello->purpose);
         return false;
     }
     if (bulk_is_busy(peers, incoming->stream, hello->purpose)) {
-        link_refuse(refusal, STRONGROOM__HELLO__REFUSAL__BUSY,
+        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__BUSY,
                     "enough connections of this kind are served already, try later");
         return false;
     }
@@ -129,13 +129,13 @@ static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello 
 static void greet_bulk(struct incoming *incoming, const Strongroom__Hello *hello)
 {
     struct sr_peers *peers = incoming->peers;
-    struct refusal refusal;
-    if (!check_bulk(incoming, hello, &refusal)) {
-        refuse_hello(incoming, hello, &refusal);
+    struct rejection rejection;
+    if (!check_bulk(incoming, hello, &rejection)) {
+        reject_hello(incoming, hello, &rejection);
         return;
     }
     if (hello->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
-        link_respond_hello(peers, incoming->stream, hello, &refusal);
+        link_respond_hello(peers, incoming->stream, hello, &rejection);
         incoming_close(incoming, false);
         return;
     }
@@ -159,7 +159,7 @@ static void accept_link(struct incoming *incoming, struct member *member,
     incoming->member = member;
     sr_guests_leave(guests_of(incoming), &incoming->guest);
     link_note_hello(incoming->peers, member, hello);
-    member->refused[0] = '\0';
+    member->rejected[0] = '\0';
     incoming->input.frame_bytes_max = SR_PEER_FRAME_BYTES_MAX;
     sr_log(SR_LOG_INFO, "peer", "link up", "member=%s direction=in address=%s features=%u",
            member->name, sr_stream_peer_address(incoming->stream), hello->feature_level);
@@ -177,25 +177,25 @@ static void greet(struct incoming *incoming, const Strongroom__Hello *hello)
         greet_bulk(incoming, hello);
         return;
     }
-    struct refusal refusal;
-    struct member *member = link_check_hello(peers, hello, incoming->stream, &refusal);
+    struct rejection rejection;
+    struct member *member = link_check_hello(peers, hello, incoming->stream, &rejection);
     if (member == NULL) {
-        refuse_hello(incoming, hello, &refusal);
+        reject_hello(incoming, hello, &rejection);
         return;
     }
-    if (twins_refuse(member, hello, sr_stream_peer_address(incoming->stream), &refusal)) {
-        refuse_hello(incoming, hello, &refusal);
+    if (duplicate_reject(member, hello, sr_stream_peer_address(incoming->stream), &rejection)) {
+        reject_hello(incoming, hello, &rejection);
         return;
     }
     if (member->current != NULL && member->current->sequence > incoming->sequence) {
         /* A member opens a new connection only after it has given up the old one. */
-        link_refuse(&refusal, STRONGROOM__HELLO__REFUSAL__SUPERSEDED,
+        link_reject(&rejection, STRONGROOM__HELLO__REFUSAL__SUPERSEDED,
                     "superseded by a newer connection");
-        refuse_hello(incoming, hello, &refusal);
+        reject_hello(incoming, hello, &rejection);
         return;
     }
     accept_link(incoming, member, hello);
-    link_respond_hello(peers, incoming->stream, hello, &refusal);
+    link_respond_hello(peers, incoming->stream, hello, &rejection);
     outgoing_hurry(&member->outgoing);
 }
 

@@ -25,14 +25,14 @@ static void report_problem(struct outgoing *outgoing, const struct sr_err *reaso
     char text[REASON_MAX];
     link_copy_printable(text, sizeof(text),
                         reason->status == SR_OK ? "the member closed the link" : reason->text);
-    if (reason->status == SR_REFUSED) {
-        sr_count(&outgoing->member->metrics.refused_links, 1);
+    if (reason->status == SR_REJECTED) {
+        sr_count(&outgoing->member->metrics.rejected_links, 1);
     }
     if (strcmp(text, outgoing->reported) == 0) {
         return;
     }
     memcpy(outgoing->reported, text, sizeof(text));
-    sr_log(SR_LOG_WARN, "peer", reason->status == SR_REFUSED ? "link refused" : "no link",
+    sr_log(SR_LOG_WARN, "peer", reason->status == SR_REJECTED ? "link refused" : "no link",
            "member=%s direction=out reason=\"%s\"", outgoing->member->name, text);
 }
 
@@ -118,17 +118,17 @@ bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_st
                            const Strongroom__Hello *hello, struct sr_err *err)
 {
     if (hello->refusal[0] != '\0') {
-        sr_err_set(err, SR_REFUSED, "the member says: %.200s", hello->refusal);
+        sr_err_set(err, SR_REJECTED, "the member says: %.200s", hello->refusal);
         return false;
     }
-    struct refusal refusal;
-    struct member *member = link_check_hello(outgoing->peers, hello, stream, &refusal);
+    struct rejection rejection;
+    struct member *member = link_check_hello(outgoing->peers, hello, stream, &rejection);
     if (member == NULL) {
-        sr_err_set(err, SR_REFUSED, "%s", refusal.text);
+        sr_err_set(err, SR_REJECTED, "%s", rejection.text);
         return false;
     }
     if (member != outgoing->member || hello->session != outgoing->session) {
-        sr_err_set(err, SR_REFUSED, "the answer is of another member or to another hello");
+        sr_err_set(err, SR_REJECTED, "the answer is of another member or to another hello");
         return false;
     }
     return true;

@@ -130,7 +130,7 @@ struct sr_peer_metrics {
     struct sr_counter sent_bytes;
     struct sr_counter received_bytes;
     struct sr_counter dropped_messages;
-    struct sr_counter refused_links;
+    struct sr_counter rejected_links;
     struct sr_histogram round_trip; /* pings, each second */
 };
 /* Any thread: the metrics of all other members, in no order; returns how many. They stay valid

@@ -117,7 +117,7 @@ struct outgoing {
 struct twins {
     uint32_t process; /* the last one that was accepted */
     uint32_t before;  /* the one before it */
-    uint32_t refused; /* the one that came second while the first still ran */
+    uint32_t rejected; /* the one that came second while the first still ran */
 };
 
 /* Another member. When it is leaving, nobody finds it any more; it only waits for its handles. */
@@ -134,8 +134,8 @@ struct member {
     uint16_t host_seen;
     bool is_leaving;
     size_t references;        /* the timer, the stream and the look-up of its outgoing link */
-    char refused[REASON_MAX]; /* why its connection was refused last, as logged */
-    struct sr_log_rate refusals;
+    char rejected[REASON_MAX]; /* why its connection was refused last, as logged */
+    struct sr_log_rate rejections;
     struct outgoing outgoing;
     struct incoming *current; /* whose frames are delivered */
     struct twins twins;
@@ -212,39 +212,39 @@ void link_input_trim(struct link_input *input);
 int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_cb *on_frame,
                     void *arg, struct sr_err *err);
 /* Why a connection is not wanted; NONE and "" when it is. */
-struct refusal {
+struct rejection {
     Strongroom__Hello__Refusal code;
     char text[REASON_MAX]; /* may be told to the other side */
 };
-void link_refuse(struct refusal *refusal, Strongroom__Hello__Refusal code, const char *format, ...)
+void link_reject(struct rejection *rejection, Strongroom__Hello__Refusal code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Send our hello to @target, or our answer to the hello @request. */
 void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uint64_t target,
                      uint64_t session);
 void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
-                       const Strongroom__Hello *request, const struct refusal *refusal);
+                       const Strongroom__Hello *request, const struct rejection *rejection);
 /* Send the response that events.respond makes to @request. */
 void link_delegate_hello(const struct sr_peers *peers, struct sr_stream *stream,
                          const Strongroom__Hello *request);
 /* Set the fields that every answer to @request has. */
 void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *response,
                       const Strongroom__Hello *request);
-/* Whether we understand the format of what will follow @hello. Clears or fills @refusal. */
-bool link_check_format(const Strongroom__Hello *hello, struct refusal *refusal);
+/* Whether we understand the format of what will follow @hello. Clears or fills @rejection. */
+bool link_check_format(const Strongroom__Hello *hello, struct rejection *rejection);
 /* Remember what the accepted @hello says about @member. */
 void link_note_hello(const struct sr_peers *peers, struct member *member,
                      const Strongroom__Hello *hello);
 /* Check that @hello, which came on @stream, is from a member of this cluster and meant for us.
- * Returns the member, or NULL with @refusal. */
+ * Returns the member, or NULL with @rejection. */
 struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__Hello *hello,
-                                const struct sr_stream *stream, struct refusal *refusal);
+                                const struct sr_stream *stream, struct rejection *rejection);
 /* Copy @text so that it is one line and can stand in double quotes. */
 void link_copy_printable(char *out, size_t size, const char *text);
 
 /* twins.c */
 /* Whether to refuse @hello, which came from @address, because another node runs as @member, too. */
-bool twins_refuse(struct member *member, const Strongroom__Hello *hello, const char *address,
-                  struct refusal *refusal);
+bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, const char *address,
+                  struct rejection *rejection);
 
 /* bulk_server.c */
 /* Whether enough connections for @purpose are served already, in all or for the certificate of

@@ -15,24 +15,24 @@
 #include "base/log.h"
 #include "node/peer/peers_internal.h"
 
-static void report_twins(const struct member *member, const char *kept, const char *refused)
+static void report_twins(const struct member *member, const char *kept, const char *rejected)
 {
     sr_log(SR_LOG_ERROR, "peer", "two nodes run as one member: was its machine cloned?",
            "member=%s kept=%s refused=%s advice=\"stop the clone at once: it has the same "
            "identity, and votes a second time\"",
-           member->name, kept, refused);
+           member->name, kept, rejected);
 }
 
-bool twins_refuse(struct member *member, const Strongroom__Hello *hello, const char *address,
-                  struct refusal *refusal)
+bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, const char *address,
+                  struct rejection *rejection)
 {
     uint32_t process = (uint32_t)(hello->session >> 32);
     struct twins *twins = &member->twins;
     if (process == twins->process) {
         return false;
     }
-    if (process == twins->refused && member->current != NULL) {
-        link_refuse(refusal, STRONGROOM__HELLO__REFUSAL__SUPERSEDED,
+    if (process == twins->rejected && member->current != NULL) {
+        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__SUPERSEDED,
                     "another node runs as member %s, too: one of the two machines is a clone and "
                     "has to be stopped",
                     member->name);
@@ -42,7 +42,7 @@ bool twins_refuse(struct member *member, const Strongroom__Hello *hello, const c
         const char *other =
             member->current == NULL ? "?" : sr_stream_peer_address(member->current->stream);
         report_twins(member, address, other);
-        twins->refused = twins->process;
+        twins->rejected = twins->process;
     }
     twins->before = twins->process;
     twins->process = process;

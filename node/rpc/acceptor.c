@@ -35,7 +35,7 @@ static void complain(struct rpc_acceptor *acceptor, const char *reason)
     }
     acceptor->complained_ns = now_ns;
     sr_log(SR_LOG_WARN, "rpc", "connections refused", "reason=\"%s\" refused_total=%llu", reason,
-           (unsigned long long)sr_counter_read(&acceptor->rpc->metrics.refused));
+           (unsigned long long)sr_counter_read(&acceptor->rpc->metrics.rejected));
 }
 
 static void pause_polling(struct rpc_acceptor *acceptor)
@@ -48,7 +48,7 @@ static void pause_polling(struct rpc_acceptor *acceptor)
 
 /* No file descriptors are left. Give up the reserve, accept one connection with it and close that.
  * False when there is no reserve either. */
-static bool refuse_with_reserve(struct rpc_acceptor *acceptor)
+static bool reject_with_reserve(struct rpc_acceptor *acceptor)
 {
     if (acceptor->reserve_fd < 0) {
         acceptor->reserve_fd = open_reserve();
@@ -58,14 +58,14 @@ static bool refuse_with_reserve(struct rpc_acceptor *acceptor)
     int fd = accept4(acceptor->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0) {
         close(fd);
-        sr_count(&acceptor->rpc->metrics.refused, 1);
+        sr_count(&acceptor->rpc->metrics.rejected, 1);
     }
     acceptor->reserve_fd = open_reserve();
     complain(acceptor, "out of file descriptors");
     return fd >= 0;
 }
 
-const char *rpc_acceptor_refusal(const struct sr_rpc *rpc, uint16_t host)
+const char *rpc_acceptor_check_limits(const struct sr_rpc *rpc, uint16_t host)
 {
     sr_check(host < SR_HOST_SLOTS);
     int64_t places = (int64_t)rpc->connections_max;
@@ -81,11 +81,11 @@ static void hand_out(struct rpc_acceptor *acceptor, int fd)
 {
     struct sr_rpc *rpc = acceptor->rpc;
     uint16_t host = sr_host_slot_of(fd);
-    const char *refusal = rpc_acceptor_refusal(rpc, host);
-    if (refusal != NULL) {
+    const char *rejection = rpc_acceptor_check_limits(rpc, host);
+    if (rejection != NULL) {
         close(fd);
-        sr_count(&rpc->metrics.refused, 1);
-        complain(acceptor, refusal);
+        sr_count(&rpc->metrics.rejected, 1);
+        complain(acceptor, rejection);
         return;
     }
     sr_gauge_add(&rpc->metrics.connections, 1);
@@ -114,7 +114,7 @@ static bool accept_one(struct rpc_acceptor *acceptor)
         return false;
     case EMFILE:
     case ENFILE:
-        if (refuse_with_reserve(acceptor)) {
+        if (reject_with_reserve(acceptor)) {
             return true;
         }
         break;

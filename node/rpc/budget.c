@@ -291,10 +291,10 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
         next = call->next;
         enum sr_api_error error = error_of_silent_stream(call, now_ns);
         if (error != SR_API_NONE) {
-            rpc_call_refuse(call, sr_api_error_code(error), sr_api_error_text(error));
+            rpc_call_reject(call, sr_api_error_code(error), sr_api_error_text(error));
         } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_late(call, now_ns)) {
             sr_count(&metrics_of(call)->too_slow, 1);
-            rpc_call_refuse(call, SR_GRPC_UNAVAILABLE,
+            rpc_call_reject(call, SR_GRPC_UNAVAILABLE,
                             "strongroom: the request came too slowly: it had no effect");
         } else if (is_response_too_slow(call, now_ns)) {
             sr_count(&metrics_of(call)->too_slow, 1);

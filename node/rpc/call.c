@@ -159,7 +159,7 @@ void rpc_call_free(struct rpc_call *call)
     loop->free_call_count++;
 }
 
-void rpc_call_refuse(struct rpc_call *call, enum sr_grpc_code code, const char *text)
+void rpc_call_reject(struct rpc_call *call, enum sr_grpc_code code, const char *text)
 {
     struct rpc_loop *loop = call->connection->loop;
     bool handed = call->state == RPC_CALL_HANDED;
@@ -171,7 +171,7 @@ void rpc_call_refuse(struct rpc_call *call, enum sr_grpc_code code, const char *
 
 void rpc_call_expire(struct rpc_call *call)
 {
-    rpc_call_refuse(call, sr_api_error_code(SR_API_DEADLINE), sr_api_error_text(SR_API_DEADLINE));
+    rpc_call_reject(call, sr_api_error_code(SR_API_DEADLINE), sr_api_error_text(SR_API_DEADLINE));
 }
 
 void rpc_note_client(struct rpc_connection *connection, const struct sr_stream *stream)

@@ -22,7 +22,7 @@ struct sr_call_operations {
     void (*reply)(struct sr_call *call, struct sr_buf *message);
     bool (*send)(struct sr_call *call, struct sr_buf *message);
     void (*end)(struct sr_call *call);
-    void (*refuse)(struct sr_call *call, enum sr_grpc_code code, const char *text);
+    void (*reject)(struct sr_call *call, enum sr_grpc_code code, const char *text);
     bool (*read)(struct sr_call *call);
     bool (*gather)(struct sr_call *call, size_t size);
     void (*resume)(struct sr_call *call);
@@ -82,7 +82,7 @@ static inline void sr_call_fail(struct sr_call *call, enum sr_grpc_code code, co
     if (call->on_fail != NULL) {
         call->on_fail(call->on_fail_arg, call, code, text);
     }
-    call->operations->refuse(call, code, text);
+    call->operations->reject(call, code, text);
 }
 
 static inline void sr_call_fail_api(struct sr_call *call, enum sr_api_error error)

@@ -110,7 +110,7 @@ void rpc_call_destroy(struct rpc_call *call);
 enum rpc_call_state rpc_call_leave(struct rpc_call *call);
 /* Answer with an error that is not the service's own. If the service has the call, on_cancel comes
  * first. */
-void rpc_call_refuse(struct rpc_call *call, enum sr_grpc_code code, const char *text);
+void rpc_call_reject(struct rpc_call *call, enum sr_grpc_code code, const char *text);
 /* The grpc-timeout has passed. */
 void rpc_call_expire(struct rpc_call *call);
 

@@ -91,7 +91,7 @@ void rpc_connection_shut(struct rpc_connection *connection, bool abort)
 
 /* ---- Coming and going ---- */
 
-void rpc_connection_refuse(struct rpc_connection *connection, const char *reason)
+void rpc_connection_reject(struct rpc_connection *connection, const char *reason)
 {
     rpc_loop_complain(connection->loop, "connection refused",
                       sr_stream_peer_address(connection->stream), reason);
@@ -103,11 +103,11 @@ static bool admit_connection(struct rpc_connection *connection)
 {
     sr_check(!connection->admitted);
     struct sr_rpc *rpc = connection->loop->rpc;
-    const char *refusal = rpc_acceptor_refusal(rpc, connection->guest.host);
+    const char *rejection = rpc_acceptor_check_limits(rpc, connection->guest.host);
     sr_guests_leave(&connection->loop->guests, &connection->guest);
-    if (refusal != NULL) {
-        sr_count(&rpc->metrics.refused, 1);
-        rpc_connection_refuse(connection, refusal);
+    if (rejection != NULL) {
+        sr_count(&rpc->metrics.rejected, 1);
+        rpc_connection_reject(connection, rejection);
         return false;
     }
     connection->admitted = true;
@@ -133,7 +133,7 @@ static void be_a_guest(struct rpc_connection *connection, uv_os_sock_t fd, uint1
     connection->guest.host = host;
     struct sr_guest *leaving = sr_guests_enter(guests, &connection->guest);
     if (leaving != NULL) {
-        rpc_connection_refuse(sr_container(leaving, struct rpc_connection, guest),
+        rpc_connection_reject(sr_container(leaving, struct rpc_connection, guest),
                               "too many without a certificate at once");
     }
 }

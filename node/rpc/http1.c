@@ -72,7 +72,7 @@ void http1_submit(struct rpc_http1 *http1)
     nghttp2_data_provider provider = {.read_callback = read_body};
     http1->stream_id = nghttp2_submit_request(http1->client, NULL, headers, count, &provider, NULL);
     if (http1->stream_id < 0 || nghttp2_session_check_request_allowed(http1->client) == 0) {
-        http1_refuse(http1, "503 Service Unavailable"); /* the node is going to stop */
+        http1_reject(http1, "503 Service Unavailable"); /* the node is going to stop */
     }
 }
 
@@ -84,7 +84,7 @@ static void write_text(struct rpc_http1 *http1, const void *text, size_t size)
     sr_stream_write(http1->connection->stream, text, size);
 }
 
-void http1_refuse(struct rpc_http1 *http1, const char *status)
+void http1_reject(struct rpc_http1 *http1, const char *status)
 {
     char text[128];
     int size = snprintf(text, sizeof(text),
@@ -186,7 +186,7 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
     (void)session;
     (void)stream_id;
     if (!http1->has_begun) {
-        http1_refuse(http1, "400 Bad Request");
+        http1_reject(http1, "400 Bad Request");
     }
     http1->response_complete = true;
     http1->is_over = http1->is_over || !http1->keeps_alive || error_code != NGHTTP2_NO_ERROR;

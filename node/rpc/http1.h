@@ -74,6 +74,6 @@ bool rpc_http1_is_full(const struct rpc_http1 *http1);
 void http1_submit(struct rpc_http1 *http1);
 /* Answer with an error that no call can have, and end the connection. @status: "400 Bad Request".
  */
-void http1_refuse(struct rpc_http1 *http1, const char *status);
+void http1_reject(struct rpc_http1 *http1, const char *status);
 
 #endif

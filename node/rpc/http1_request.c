@@ -43,7 +43,7 @@ static int on_begin(http_parser *parser)
 static int take_text(struct rpc_http1 *http1, struct sr_buf *out, const char *text, size_t size)
 {
     if (http1->target.size + http1->text.size + size > (size_t)SR_HEADER_BYTES_MAX) {
-        http1_refuse(http1, "431 Request Header Fields Too Large");
+        http1_reject(http1, "431 Request Header Fields Too Large");
         return 1;
     }
     sr_buf_append(out, text, size);
@@ -61,7 +61,7 @@ static int on_name(http_parser *parser, const char *text, size_t size)
     struct rpc_http1 *http1 = http1_of(parser);
     if (http1->is_value) {
         if (http1->header_count == HTTP1_HEADERS_MAX) {
-            http1_refuse(http1, "431 Request Header Fields Too Large");
+            http1_reject(http1, "431 Request Header Fields Too Large");
             return 1;
         }
         http1->headers[http1->header_count++] = (struct http1_header){.name = http1->text.size};
@@ -153,7 +153,7 @@ void http1_parse(struct rpc_http1 *http1)
         if (HTTP_PARSER_ERRNO(&http1->parser) == HPE_PAUSED) {
             http_parser_pause(&http1->parser, 0);
         } else if (HTTP_PARSER_ERRNO(&http1->parser) != HPE_OK && !http1->is_over) {
-            http1_refuse(http1, "400 Bad Request");
+            http1_reject(http1, "400 Bad Request");
         }
     }
     sr_buf_consume(&http1->input, http1->is_over ? http1->input.size : at);

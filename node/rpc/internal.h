@@ -38,7 +38,7 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
                        size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags,
                        void *user_data);
 /* Refuse a call if its headers are wrong. False: they are fine. */
-bool rpc_request_refuse_headers(struct rpc_call *call);
+bool rpc_request_reject_headers(struct rpc_call *call);
 int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
                      const uint8_t *data, size_t size, void *user_data);
 /* A whole HEADERS or DATA frame has come. */
@@ -210,7 +210,7 @@ void rpc_connection_mark_dirty(struct rpc_connection *connection);
 /* Cancel its calls, send what is queued (unless @abort), close. */
 void rpc_connection_shut(struct rpc_connection *connection, bool abort);
 /* Close it at once, and log @reason. */
-void rpc_connection_refuse(struct rpc_connection *connection, const char *reason);
+void rpc_connection_reject(struct rpc_connection *connection, const char *reason);
 /* Go to the next state of enum rpc_drain. */
 void rpc_connection_drain(struct rpc_connection *connection);
 /* About 10 times a second. */
@@ -321,7 +321,7 @@ struct rpc_acceptor {
 };
 
 /* NULL when there is a place for one more connection of @host, or why there is none. Any thread. */
-const char *rpc_acceptor_refusal(const struct sr_rpc *rpc, uint16_t host);
+const char *rpc_acceptor_check_limits(const struct sr_rpc *rpc, uint16_t host);
 int rpc_acceptor_open(struct rpc_acceptor *acceptor, struct sr_rpc *rpc, const char *listen,
                       struct sr_err *err);
 int rpc_acceptor_attach(struct rpc_acceptor *acceptor, uv_loop_t *loop, struct sr_err *err);

@@ -217,7 +217,7 @@ static void review_certificate(struct rpc_connection *connection, uint64_t now_n
     if (connection->greeted && connection->drain == RPC_DRAIN_NO) {
         rpc_connection_drain(connection);
     } else if (!connection->greeted || now_ns > connection->drain_ns + DROPPED_CA_GRACE_NS) {
-        rpc_connection_refuse(connection, connection->is_anonymous
+        rpc_connection_reject(connection, connection->is_anonymous
                                               ? "client certificates are now required"
                                               : "its CA is no longer trusted");
     }

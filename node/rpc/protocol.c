@@ -16,7 +16,7 @@ bool rpc_protocol_begin(struct rpc_connection *connection, bool is_http2)
         status = rpc_http1_new(connection, &connection->http1, &err);
     }
     if (status != SR_OK) {
-        rpc_connection_refuse(connection, err.text);
+        rpc_connection_reject(connection, err.text);
         return false;
     }
     connection->active_ns = sr_clock_monotonic_ns();

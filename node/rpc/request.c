@@ -49,7 +49,7 @@ static void headers_complete(struct rpc_call *call)
 {
     sr_check(call->state == RPC_CALL_HEADERS);
     call->connection->receiving = NULL;
-    if (!rpc_budget_open_call(call, is_stream(call)) || rpc_request_refuse_headers(call)) {
+    if (!rpc_budget_open_call(call, is_stream(call)) || rpc_request_reject_headers(call)) {
         return;
     }
     call->state = RPC_CALL_BODY;
@@ -192,20 +192,20 @@ bool rpc_request_check_prefix(struct rpc_call *call, uint32_t size_max)
     call->body_expected = size;
     if (flag > 1) {
         snprintf(text, sizeof(text), "grpc: received unexpected payload format %u", flag);
-        rpc_call_refuse(call, SR_GRPC_INTERNAL, text);
+        rpc_call_reject(call, SR_GRPC_INTERNAL, text);
     } else if (flag == 1 &&
                (encoding.size == 0 || sr_bytes_equal(encoding, sr_bytes_of("identity")))) {
-        rpc_call_refuse(call, SR_GRPC_INTERNAL,
+        rpc_call_reject(call, SR_GRPC_INTERNAL,
                         "grpc: compressed flag set with identity or empty encoding");
     } else if (flag == 1 && !grpc_is_compression(encoding)) {
         snprintf(text, sizeof(text),
                  "grpc: Decompressor is not installed for grpc-encoding \"%.*s\"",
                  (int)(encoding.size < 32 ? encoding.size : 32), (const char *)encoding.data);
-        rpc_call_refuse(call, SR_GRPC_UNIMPLEMENTED, text);
+        rpc_call_reject(call, SR_GRPC_UNIMPLEMENTED, text);
     } else if (size > size_max) {
         snprintf(text, sizeof(text), "grpc: received message larger than max (%u vs. %u)", size,
                  size_max);
-        rpc_call_refuse(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
+        rpc_call_reject(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
     } else {
         return true;
     }
@@ -247,7 +247,7 @@ int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
     connection->received_bytes += size;
     if (call != NULL && rpc_budget_overflows(call, size)) {
-        rpc_call_refuse(call, sr_api_error_code(SR_API_TOO_MANY_REQUESTS),
+        rpc_call_reject(call, sr_api_error_code(SR_API_TOO_MANY_REQUESTS),
                         sr_api_error_text(SR_API_TOO_MANY_REQUESTS));
     } else if (call != NULL && call->is_stream) {
         rpc_stream_take(call, data, size);

@@ -186,7 +186,7 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
     return 0;
 }
 
-bool rpc_request_refuse_headers(struct rpc_call *call)
+bool rpc_request_reject_headers(struct rpc_call *call)
 {
     struct sr_bytes content_type = {call->content_type.data, call->content_type.size};
     call->is_web = !grpc_is_content_type(content_type);

@@ -189,7 +189,7 @@ void rpc_end_stream(struct sr_call *public_call)
 const struct sr_call_operations rpc_operations = {.reply = reply_once,
                                                   .send = rpc_stream_send,
                                                   .end = rpc_end_stream,
-                                                  .refuse = rpc_fail_call,
+                                                  .reject = rpc_fail_call,
                                                   .read = rpc_call_read,
                                                   .gather = rpc_call_gather,
                                                   .resume = rpc_stream_resume,

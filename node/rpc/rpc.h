@@ -116,7 +116,7 @@ struct sr_rpc_metrics {
     struct sr_gauge connections;
     struct sr_gauge open_calls;
     struct sr_counter accepted;
-    struct sr_counter refused; /* no place, or no file descriptor */
+    struct sr_counter rejected; /* no place, or no file descriptor */
     struct sr_counter failed_handshakes;
     struct sr_gauge call_bytes;     /* open calls, without their messages */
     struct sr_gauge arriving_bytes; /* requests that the service does not have yet */

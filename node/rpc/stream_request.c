@@ -58,7 +58,7 @@ static bool unpack_message(struct rpc_call *call, struct sr_buf *plain, struct s
     }
     int status = grpc_inflate(*message, plain, SR_STREAM_MESSAGE_BYTES_MAX, &err);
     if (status != SR_OK) {
-        rpc_call_refuse(call, status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL,
+        rpc_call_reject(call, status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL,
                         err.text);
         return false;
     }
@@ -143,7 +143,7 @@ static void end_messages(struct rpc_call *call)
         }
     }
     if (call->body.size > 0 || call->state == RPC_CALL_BODY) {
-        rpc_call_refuse(call, SR_GRPC_UNKNOWN, call->body.size > 0 ? "unexpected EOF" : "EOF");
+        rpc_call_reject(call, SR_GRPC_UNKNOWN, call->body.size > 0 ? "unexpected EOF" : "EOF");
         return;
     }
     call->end_told = true;

@@ -76,12 +76,12 @@ bool rpc_web_begin(struct rpc_call *call)
 
 /* ---- The one message of a call ---- */
 
-static void refuse_as_large(struct rpc_call *call, size_t size, size_t size_max)
+static void reject_too_large(struct rpc_call *call, size_t size, size_t size_max)
 {
     char text[96];
     snprintf(text, sizeof(text), "grpc: received message larger than max (%zu vs. %zu)", size,
              size_max);
-    rpc_call_refuse(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
+    rpc_call_reject(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
 }
 
 void rpc_web_take(struct rpc_call *call, const uint8_t *data, size_t size)
@@ -91,7 +91,7 @@ void rpc_web_take(struct rpc_call *call, const uint8_t *data, size_t size)
     size_t size_max = JSON_BYTES_OF(call->connection->loop->rpc->message_bytes_max);
     size_t expected = is_told ? call->content_length : size_max;
     if (expected > size_max || call->body.size + size > size_max) {
-        refuse_as_large(call, is_told ? expected : call->body.size + size, size_max);
+        reject_too_large(call, is_told ? expected : call->body.size + size, size_max);
         return;
     }
     if (is_first) {
@@ -106,13 +106,13 @@ bool rpc_web_unpack(struct rpc_call *call, struct sr_bytes json, struct sr_buf *
 {
     struct sr_err err = {0};
     if (sr_from_json(call->json->request, json, out, &err) != SR_OK) {
-        rpc_call_refuse(call, SR_GRPC_INVALID_ARGUMENT, err.text);
+        rpc_call_reject(call, SR_GRPC_INVALID_ARGUMENT, err.text);
         return false;
     }
     size_t size_max = call->is_stream ? SR_STREAM_MESSAGE_BYTES_MAX
                                       : call->connection->loop->rpc->message_bytes_max;
     if (out->size > size_max) {
-        refuse_as_large(call, out->size, size_max);
+        reject_too_large(call, out->size, size_max);
         return false;
     }
     return true;
@@ -128,7 +128,7 @@ bool rpc_web_next_value(struct rpc_call *call, size_t at, struct sr_bytes *ret)
     struct sr_bytes text = {call->body.data + at, call->body.size - at};
     size_t size = sr_json_scan(&call->scan, text);
     if (size == 0 && text.size > STREAM_JSON_BYTES_MAX) {
-        refuse_as_large(call, text.size, STREAM_JSON_BYTES_MAX);
+        reject_too_large(call, text.size, STREAM_JSON_BYTES_MAX);
     }
     *ret = (struct sr_bytes){text.data, size};
     return size > 0;

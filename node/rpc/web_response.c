@@ -316,7 +316,7 @@ static void reply_json(struct sr_call *public_call, struct sr_buf *message)
 const struct sr_call_operations rpc_web_operations = {.reply = reply_json,
                                                       .send = rpc_stream_send,
                                                       .end = rpc_end_stream,
-                                                      .refuse = rpc_fail_call,
+                                                      .reject = rpc_fail_call,
                                                       .read = rpc_call_read,
                                                       .gather = rpc_call_gather,
                                                       .resume = rpc_stream_resume,

@@ -175,8 +175,8 @@ static bool take_request(const char *path, struct sr_config **ret)
 int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_bool *stop,
                    struct sr_err *err)
 {
-    if (!sealed.is_resumed && sr_datadir_lock(sealed.dir, &sealed.lock, err) == SR_REFUSED) {
-        return SR_REFUSED;
+    if (!sealed.is_resumed && sr_datadir_lock(sealed.dir, &sealed.lock, err) == SR_REJECTED) {
+        return SR_REJECTED;
     }
     sealed.config = *config;
     *config = NULL;
@@ -249,7 +249,7 @@ void sr_sealed_respond(const struct sr_err *failure)
     }
     if (failure == NULL && *sr_seal_flag()) {
         sr_seal_finish(); /* its mark may be the one that we have removed */
-        sr_err_set(&err, SR_REFUSED, "it was sealed again meanwhile");
+        sr_err_set(&err, SR_REJECTED, "it was sealed again meanwhile");
         failure = &err;
     }
     if (failure != NULL) { /* the start may have had keys already */

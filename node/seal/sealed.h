@@ -15,7 +15,7 @@ bool sr_sealed_resume(const char *program);
 /* Whether the node is sealed. @config may be NULL after the above was true. */
 bool sr_sealed_is(const struct sr_config *config);
 /* Wait for an unseal, and replace *@config, which may be NULL, by what @path says then. SR_CLOSED:
- * @stop became true. SR_REFUSED: another process has the directory. */
+ * @stop became true. SR_REJECTED: another process has the directory. */
 int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_bool *stop,
                    struct sr_err *err);
 /* The start needs the admin port now. This and the next do nothing unless an unseal is under way.

@@ -115,7 +115,7 @@ static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kin
     }
     const Strongroom__Envelope *envelope = ret_frame->envelope;
     if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REFUSED) {
-        return sr_err_set(err, SR_REFUSED, "the member says: %.250s",
+        return sr_err_set(err, SR_REJECTED, "the member says: %.250s",
                           envelope->image_refused->reason);
     }
     return envelope->message_case == kind

@@ -20,7 +20,7 @@
 #define SLICE_MS      100
 #define LOG_EVERY_NS  ((uint64_t)10 * 1000 * 1000 * 1000)
 #define AGAIN_MAX     600 /* how often to try a reader that hits a limit, a slice apart */
-#define REFUSAL_BYTES 256
+#define REASON_BYTES 256
 
 struct sr_snapshot_sender {
     struct sr_snapshot_sender_options options;
@@ -40,15 +40,15 @@ struct transfer {
     bool is_lost; /* the connection: the receiver may come back for the rest */
 };
 
-static int refuse_transfer(struct transfer *transfer, int status, struct sr_err *err)
+static int reject_transfer(struct transfer *transfer, int status, struct sr_err *err)
 {
-    char reason[REFUSAL_BYTES];
+    char reason[REASON_BYTES];
     snprintf(reason, sizeof(reason), "%.200s", err->text);
-    Strongroom__ImageRefused refused = STRONGROOM__IMAGE_REFUSED__INIT;
-    refused.reason = reason;
+    Strongroom__ImageRefused rejected = STRONGROOM__IMAGE_REFUSED__INIT;
+    rejected.reason = reason;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REFUSED;
-    envelope.image_refused = &refused;
+    envelope.image_refused = &rejected;
     (void)sr_bulk_send(transfer->bulk, &envelope, (struct sr_bytes){NULL, 0}, NULL);
     return status;
 }
@@ -201,7 +201,7 @@ static int send_all(struct transfer *transfer, struct sr_err *err)
             sr_err_set(err, status, "nothing of this image is left to send");
         }
         if (status != SR_OK) {
-            return status == SR_CLOSED ? status : refuse_transfer(transfer, status, err);
+            return status == SR_CLOSED ? status : reject_transfer(transfer, status, err);
         }
         status = send_chunk(transfer, &chunk, err);
         if (status != SR_OK) {
@@ -225,7 +225,7 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
     transfer->slot = sr_sender_slot_take(&transfer->sender->slots, transfer->member, &position);
     if (transfer->slot == NULL) {
         sr_err_set(err, SR_LIMIT, "as many images are being sent as may be, try later");
-        return refuse_transfer(transfer, SR_LIMIT, err);
+        return reject_transfer(transfer, SR_LIMIT, err);
     }
     status = open_snapshot(transfer, &position, &resumed, err);
     if (status == SR_OK && transfer->slot->info.index <= after) {
@@ -234,7 +234,7 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
                             transfer->slot->info.index, after);
     }
     if (status != SR_OK) {
-        return refuse_transfer(transfer, status, err);
+        return reject_transfer(transfer, status, err);
     }
     status = send_begin(transfer, resumed, err);
     transfer->is_lost = status != SR_OK && status != SR_CLOSED;

@@ -95,7 +95,7 @@ struct sr_archive_options {
 
 /* Write a full backup of @store, as its last flush left it. Compaction waits meanwhile, within the
  * limits of storage/snapshot/snapshot.h. What was written is worthless unless this returns SR_OK.
- * SR_NOT_FOUND: nothing is flushed yet. SR_REFUSED: compaction could not wait any longer, or the
+ * SR_NOT_FOUND: nothing is flushed yet. SR_REJECTED: compaction could not wait any longer, or the
  * disk runs short; start again. SR_LIMIT: too many snapshots are being read; try later. Any other
  * status comes from the sink, the keys or the store. */
 int sr_archive_write_full(struct sr_store *store, const struct sr_archive_options *options,
@@ -104,7 +104,7 @@ int sr_archive_write_full(struct sr_store *store, const struct sr_archive_option
 
 /* Write an incremental backup: what changed after revision @since and up to @until_max (0: all that
  * is flushed). Otherwise as sr_archive_write_full.
- * SR_NOT_FOUND, with a text: nothing has changed, and nothing was written. SR_REFUSED before
+ * SR_NOT_FOUND, with a text: nothing has changed, and nothing was written. SR_REJECTED before
  * anything was written: compaction has removed some of the changes, so make a full backup.
  * sr_store_keep_after prevents that. */
 int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t until_max,

@@ -205,7 +205,7 @@ static int explain_end(const struct fetching *fetching, struct sr_err *err)
                : sr_err_set(err, SR_AGAIN, "%s: it changed while it was fetched", name);
 }
 
-static int refuse_group(const struct fetching *fetching, struct sr_err *err)
+static int reject_group(const struct fetching *fetching, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT,
                       "edited: %s has other bytes between %" PRIu64 " and %" PRIu64
@@ -220,7 +220,7 @@ static int go_back(struct fetching *fetching, struct sr_err *err)
     size_t group = group_at(fetching->offset);
     fetching->differs = false;
     if (group == fetching->again) {
-        return refuse_group(fetching, err);
+        return reject_group(fetching, err);
     }
     fetching->again = group;
     if (ftruncate(fetching->fd, (off_t)fetching->offset) != 0) {

@@ -165,12 +165,12 @@ static int check_key(const struct sr_manifest *manifest, const struct sr_manifes
         memcmp(expect->public_key, manifest->public_key, SR_SIGNING_BYTES) != 0) {
         sr_fingerprint(manifest->public_key, by);
         sr_fingerprint(expect->public_key, wanted);
-        return sr_err_set(err, SR_REFUSED, "foreign: it is signed by %s, not by %s", by, wanted);
+        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %s", by, wanted);
     }
     if (expect->fingerprint != NULL &&
         !sr_fingerprint_matches(expect->fingerprint, manifest->public_key)) {
         sr_fingerprint(manifest->public_key, by);
-        return sr_err_set(err, SR_REFUSED, "foreign: it is signed by %s, not by %.80s", by,
+        return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, not by %.80s", by,
                           expect->fingerprint);
     }
     return SR_OK;
@@ -202,12 +202,12 @@ static int check_origin(const Strongroom__Manifest *said, const struct sr_manife
                         struct sr_err *err)
 {
     if (expect->cluster_id != 0 && said->cluster_id != expect->cluster_id) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "foreign: it is of cluster %016" PRIx64 ", not of %016" PRIx64,
                           said->cluster_id, expect->cluster_id);
     }
     if (expect->target != NULL && strcmp(said->target, expect->target) != 0) {
-        return sr_err_set(err, SR_REFUSED, "foreign: it was made for target %s, not for %.64s",
+        return sr_err_set(err, SR_REJECTED, "foreign: it was made for target %s, not for %.64s",
                           said->target, expect->target);
     }
     return SR_OK;
@@ -224,22 +224,22 @@ static int check_name(const Strongroom__Manifest *said, const char *name, struct
     }
     if (sr_object_parse(name, &parts) && parts.cluster_id == said->cluster_id &&
         (uint32_t)parts.kind == said->kind && parts.sequence > said->sequence) {
-        return sr_err_set(err, SR_REFUSED, "stale: it is the older %s, put in the place of %.95s",
+        return sr_err_set(err, SR_REJECTED, "stale: it is the older %s, put in the place of %.95s",
                           own, name);
     }
-    return sr_err_set(err, SR_REFUSED, "swapped: it is %s, put in the place of %.95s", own, name);
+    return sr_err_set(err, SR_REJECTED, "swapped: it is %s, put in the place of %.95s", own, name);
 }
 
 static int check_age(const Strongroom__Manifest *said, const struct sr_manifest_expect *expect,
                      struct sr_err *err)
 {
     if (said->sequence < expect->sequence_min) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "stale: its sequence is %" PRIu64 ", and %" PRIu64 " is known to exist",
                           said->sequence, expect->sequence_min);
     }
     if (said->until_revision < expect->revision_min) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "stale: it ends at revision %" PRId64 ", and %" PRId64
                           " is known to have been shipped",
                           said->until_revision, expect->revision_min);
@@ -260,7 +260,7 @@ static int check_expected(const struct sr_manifest *manifest,
     if (status == SR_OK && expect->sha256 != NULL &&
         memcmp(expect->sha256, manifest->sha256, SR_MANIFEST_HASH_BYTES) != 0) {
         status =
-            sr_err_set(err, SR_REFUSED,
+            sr_err_set(err, SR_REJECTED,
                        "swapped: it is another one of sequence %" PRIu64 " than the one that is "
                        "known",
                        manifest->said->sequence);
@@ -337,7 +337,7 @@ static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
         }
     }
     sr_fingerprint(key, by);
-    return sr_err_set(err, SR_REFUSED, "foreign: it is signed by %s, which is not asked to prove",
+    return sr_err_set(err, SR_REJECTED, "foreign: it is signed by %s, which is not asked to prove",
                       by);
 }
 
@@ -358,7 +358,7 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Stro
         (void)sr_err_prefix(err, "impossible");
     }
     if (status == SR_OK && cluster_id != 0 && result->cluster_id != cluster_id) {
-        status = sr_err_set(err, SR_REFUSED,
+        status = sr_err_set(err, SR_REJECTED,
                             "foreign: it is of cluster %016" PRIx64 ", not of %016" PRIx64,
                             result->cluster_id, cluster_id);
     }

@@ -115,7 +115,7 @@ struct sr_manifest {
 };
 
 /* Check and unpack @file. Release the result with sr_manifest_free. SR_CORRUPT (truncated, edited
- * or impossible), SR_REFUSED (foreign, swapped or stale), SR_FORMAT (a newer version made it),
+ * or impossible), SR_REJECTED (foreign, swapped or stale), SR_FORMAT (a newer version made it),
  * SR_CRYPTO. */
 int sr_manifest_open(struct sr_bytes file, const struct sr_manifest_expect *expect,
                      struct sr_manifest **ret, struct sr_err *err);
@@ -123,7 +123,7 @@ void sr_manifest_free(struct sr_manifest *manifest); /* NULL is fine */
 
 /* Check that an archive is the one that @manifest describes: its header (from
  * sr_archive_reader_header or sr_archive_peek), its totals, and the digest of its bytes.
- * SR_REFUSED: swapped. SR_CORRUPT: truncated or edited. */
+ * SR_REJECTED: swapped. SR_CORRUPT: truncated or edited. */
 int sr_manifest_check_header(const struct sr_manifest *manifest,
                              const struct sr_archive_header *header, struct sr_err *err);
 int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_archive_info *info,
@@ -147,7 +147,7 @@ struct sr_manifest_chain {
  *   full         the newest one, and those that it names
  *
  * The caller judges who signed them.
- * SR_CORRUPT: truncated, reordered. SR_REFUSED: foreign (two clusters, targets or kinds), swapped
+ * SR_CORRUPT: truncated, reordered. SR_REJECTED: foreign (two clusters, targets or kinds), swapped
  * (two of one sequence). SR_NOT_FOUND: @count is 0. */
 int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_manifest_chain *ret,
                             struct sr_err *err);
@@ -158,7 +158,7 @@ int sr_test_result_sign(const Strongroom__Proof *result, const uint8_t seed[SR_S
                   struct sr_buf *ret_file, struct sr_err *err);
 /* Check and unpack @file. Free the result with strongroom__proof__free_unpacked(*ret, NULL). The
  * proof must belong to @cluster_id (0: any). One of the @key_count keys must have signed it: the
- * cluster's, or one of its recovery keys. SR_CORRUPT, SR_REFUSED, SR_FORMAT, SR_CRYPTO. */
+ * cluster's, or one of its recovery keys. SR_CORRUPT, SR_REJECTED, SR_FORMAT, SR_CRYPTO. */
 int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
                   const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
                   Strongroom__Proof **ret, struct sr_err *err);

@@ -15,7 +15,7 @@
 
 static int swapped(const struct sr_manifest *manifest, struct sr_err *err, const char *what)
 {
-    return sr_err_set(err, SR_REFUSED, "swapped: %s is not the archive of its manifest: %s",
+    return sr_err_set(err, SR_REJECTED, "swapped: %s is not the archive of its manifest: %s",
                       manifest->said->object, what);
 }
 
@@ -120,12 +120,12 @@ static int check_family(const struct chain *chain, struct sr_err *err)
         if (one->said->cluster_id != newest->said->cluster_id ||
             strcmp(one->said->target, newest->said->target) != 0 ||
             one->said->kind != newest->said->kind) {
-            return sr_err_set(err, SR_REFUSED,
+            return sr_err_set(err, SR_REJECTED,
                               "foreign: %s and %s are not of one cluster, target and kind",
                               one->said->object, newest->said->object);
         }
         if (one->said->sequence == chain->list[i + 1]->said->sequence) {
-            return sr_err_set(err, SR_REFUSED,
+            return sr_err_set(err, SR_REJECTED,
                               "swapped: there are two manifests of sequence %" PRIu64,
                               one->said->sequence);
         }

@@ -41,7 +41,7 @@ static bool take_full(struct sr_planning *planning, struct sr_manifest *manifest
     return true;
 }
 
-static int refuse_all(const struct sr_planning *planning, struct sr_err *err)
+static int reject_all(const struct sr_planning *planning, struct sr_err *err)
 {
     const struct sr_err *why =
         planning->unreadable.status != SR_OK ? &planning->unreadable : &planning->foreign;
@@ -64,7 +64,7 @@ static int open_full(struct sr_planning *planning, struct sr_err *err)
         plan->full_count = sr_plan_believe(planning, plan->full, plan->full_count);
     }
     if (status == SR_OK && plan->full_count == 0) {
-        return refuse_all(planning, err);
+        return reject_all(planning, err);
     }
     return status == SR_OK ? sr_plan_chain(planning, plan->full, plan->full_count, false, err)
                            : status;
@@ -100,7 +100,7 @@ static bool take_from_stranger(struct sr_planning *planning, struct sr_manifest 
         sr_plan_pass_over(planning, manifest);
         return true;
     }
-    (void)sr_plan_refuse_stranger(planning, manifest, &planning->stranger);
+    (void)sr_plan_reject_unknown_signer(planning, manifest, &planning->stranger);
     sr_manifest_free(manifest);
     return false;
 }

@@ -101,7 +101,7 @@ struct sr_plan {
 /* Make a plan for @target. Free @ret with sr_plan_free in any case: after a failure its clusters
  * and notes say what was found.
  * SR_NOT_FOUND: nothing is there, or nothing reaches the bound. SR_INVALID: there are several
- * clusters. SR_CORRUPT, SR_REFUSED, SR_FORMAT: see storage/backup/manifest.h. Any other status
+ * clusters. SR_CORRUPT, SR_REJECTED, SR_FORMAT: see storage/backup/manifest.h. Any other status
  * comes from the target. */
 int sr_plan_make(struct sr_target *target, const struct sr_restore_options *options, struct sr_plan **ret,
                  struct sr_err *err);

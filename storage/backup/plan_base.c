@@ -27,7 +27,7 @@ static bool may_begin_with(const struct sr_restore_options *options, const struc
            (options->time_ms == 0 || sr_plan_time(manifest) <= options->time_ms);
 }
 
-static int refuse_base(const struct sr_planning *planning, struct sr_err *err)
+static int reject_base(const struct sr_planning *planning, struct sr_err *err)
 {
     const struct sr_restore_options *options = planning->options;
     const struct sr_manifest *oldest = planning->plan->full[0];
@@ -82,7 +82,7 @@ int sr_plan_choose_base(struct sr_planning *planning, struct sr_err *err)
     plan->reach_revision = newest->said->until_revision;
     plan->reach_ms = sr_plan_time(newest);
     if (base == NULL) {
-        return refuse_base(planning, err);
+        return reject_base(planning, err);
     }
     plan->steps = sr_calloc(planning->incremental_count + 1, sizeof(struct sr_manifest *));
     begin_with(planning, base, sr_plan_time(base));

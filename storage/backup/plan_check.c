@@ -84,7 +84,7 @@ static int check_age(const struct sr_planning *planning, struct sr_err *err)
     if (plan->reach_revision >= known) {
         return SR_OK;
     }
-    return sr_err_set(err, SR_REFUSED,
+    return sr_err_set(err, SR_REJECTED,
                       "stale: all that is there ends at revision %" PRId64 ", and %" PRId64
                       " is known to have been shipped",
                       plan->reach_revision, known);
@@ -103,7 +103,7 @@ static bool is_bridged(const struct sr_plan *plan, struct sr_plan_gap gap)
 }
 
 /* The wanted revision or time is inside a gap. */
-static int refuse_bound(const struct sr_plan *plan, struct sr_plan_gap gap, struct sr_err *err)
+static int reject_bound(const struct sr_plan *plan, struct sr_plan_gap gap, struct sr_err *err)
 {
     return sr_err_set(err, SR_NOT_FOUND,
                       "changes between revision %" PRId64 " of %s and revision %" PRId64
@@ -121,7 +121,7 @@ static int check_gap(struct sr_planning *planning, struct sr_plan_gap gap, struc
         return SR_OK;
     }
     if (!options->salvage && bound && is_bridged(plan, gap)) {
-        return refuse_bound(plan, gap, err);
+        return reject_bound(plan, gap, err);
     }
     if (!options->salvage && !is_bridged(plan, gap)) {
         return sr_err_set(err, SR_CORRUPT,

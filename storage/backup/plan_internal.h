@@ -96,7 +96,7 @@ int sr_plan_look_at_newest(struct sr_planning *planning, struct sr_err *err);
 /* Whether the steps already reach the bound. */
 bool sr_plan_is_enough(const struct sr_planning *planning);
 /* Check that the steps reach what was wanted. @gap: where they end although there are later
- * backups. SR_REFUSED: stale. SR_CORRUPT: truncated. SR_NOT_FOUND: the bound cannot be reached. */
+ * backups. SR_REJECTED: stale. SR_CORRUPT: truncated. SR_NOT_FOUND: the bound cannot be reached. */
 int sr_plan_check(struct sr_planning *planning, struct sr_plan_gap gap, struct sr_err *err);
 /* Return @status, unless an unreadable manifest explains the failure, or would have led further.
  * Then return the reason why it is unreadable. */
@@ -111,7 +111,7 @@ uint64_t sr_plan_latest_ms(const struct sr_planning *planning, const struct sr_m
 /* plan_signer.c: whom to trust. */
 
 /* Decide who signs for the cluster, by the manifests of full backups in @list, sorted by sequence.
- * SR_REFUSED: there are two signers, and the caller asked for none. An empty list is fine: then
+ * SR_REJECTED: there are two signers, and the caller asked for none. An empty list is fine: then
  * every signer is a stranger. */
 int sr_plan_choose_signer(struct sr_planning *planning, struct sr_manifest *const *list,
                           size_t count, struct sr_err *err);
@@ -124,8 +124,8 @@ bool sr_plan_is_believed(struct sr_planning *planning, const struct sr_manifest 
 size_t sr_plan_believe(struct sr_planning *planning, struct sr_manifest **list, size_t count);
 /* Release @manifest, which is not trusted. The first one leaves a note. */
 void sr_plan_pass_over(struct sr_planning *planning, struct sr_manifest *manifest);
-/* SR_REFUSED: a stranger signed @manifest, and the caller asked for no signer. */
-int sr_plan_refuse_stranger(const struct sr_planning *planning, const struct sr_manifest *manifest,
+/* SR_REJECTED: a stranger signed @manifest, and the caller asked for no signer. */
+int sr_plan_reject_unknown_signer(const struct sr_planning *planning, const struct sr_manifest *manifest,
                             struct sr_err *err);
 /* Take ownership of the next manifest after those that are needed, and remember what it names.
  * False: it is trusted itself, so no more are needed. */

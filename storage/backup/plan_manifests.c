@@ -44,13 +44,13 @@ struct batch {
  * or it is on a bad block. Without any permission to read, no full backup is found either. */
 static bool is_kept_back(int status)
 {
-    return status == SR_REFUSED || status == SR_IO;
+    return status == SR_REJECTED || status == SR_IO;
 }
 
 /* Whether @status concerns the content of the object, so that others may still be good. */
-static bool is_refusal(int status)
+static bool is_rejection(int status)
 {
-    return status == SR_CORRUPT || status == SR_REFUSED || status == SR_FORMAT;
+    return status == SR_CORRUPT || status == SR_REJECTED || status == SR_FORMAT;
 }
 
 static bool is_left_out(const struct sr_restore_options *options, const struct sr_object_parts *parts)
@@ -101,7 +101,7 @@ static int open_fetched(struct sr_planning *planning, const struct sr_object_par
     struct sr_manifest_expect expect = {
         .name = name, .cluster_id = parts->cluster_id, .target = options->target};
     int status = sr_manifest_open(file, &expect, ret, err);
-    if (status != SR_REFUSED || !is_foreign(file, &expect)) {
+    if (status != SR_REJECTED || !is_foreign(file, &expect)) {
         return status;
     }
     planning->plan->foreign++;
@@ -147,7 +147,7 @@ static int judge_manifest(struct sr_planning *planning, const struct sr_object_p
     } else {
         status = open_fetched(planning, parts, name, fetched, ret, &local);
     }
-    if (planning->options->salvage && is_refusal(status)) {
+    if (planning->options->salvage && is_rejection(status)) {
         sr_plan_note(planning->plan, "left out: %s", local.text);
         planning->plan->left_out++;
         return SR_OK;

@@ -112,7 +112,7 @@ static int refuse_two(const struct sr_manifest *one, const uint8_t key[SR_SIGNIN
     char other[SR_FINGERPRINT_CHARS + 1];
     sr_fingerprint(one->public_key, by);
     sr_fingerprint(key, other);
-    return sr_err_set(err, SR_REFUSED,
+    return sr_err_set(err, SR_REJECTED,
                       "foreign: %s and others are signed by different keys, %s and %s: --signed-by "
                       "says which one is meant",
                       one->said->object, by, other);
@@ -173,7 +173,7 @@ enum sr_plan_by sr_plan_by(struct sr_planning *planning, const struct sr_manifes
                                          : SR_PLAN_BY_STRANGER;
 }
 
-int sr_plan_refuse_stranger(const struct sr_planning *planning, const struct sr_manifest *manifest,
+int sr_plan_reject_unknown_signer(const struct sr_planning *planning, const struct sr_manifest *manifest,
                             struct sr_err *err)
 {
     return refuse_two(manifest, planning->last_key, err);
@@ -192,7 +192,7 @@ static int say_why(const struct sr_planning *planning, const struct sr_manifest 
     sr_fingerprint(manifest->public_key, by);
     if (known != NULL && known->by == SR_PLAN_BY_FORMER) {
         return sr_err_set(
-            err, SR_REFUSED,
+            err, SR_REJECTED,
             "%s: foreign: it is signed by %s, which a removed member has, and nothing "
             "that was signed since leads to it",
             object, by);
@@ -200,7 +200,7 @@ static int say_why(const struct sr_planning *planning, const struct sr_manifest 
     if (options->public_key != NULL) {
         sr_fingerprint(options->public_key, wanted);
     }
-    return sr_err_set(err, SR_REFUSED, "%s: foreign: it is signed by %s, not by %.80s", object, by,
+    return sr_err_set(err, SR_REJECTED, "%s: foreign: it is signed by %s, not by %.80s", object, by,
                       options->signed_by != NULL ? options->signed_by : wanted);
 }
 

@@ -102,7 +102,7 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
     const struct sr_manifest *base = sr_plan_base(test_run->plan);
     if (options->sequence != 0 &&
         memcmp(base->sha256, options->manifest_sha256, SR_MANIFEST_HASH_BYTES) != 0) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "swapped: the manifest of snapshot %" PRIu64
                           " is not the one that was put there",
                           options->sequence);
@@ -117,7 +117,7 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
 
 static bool may_be_passing(int status)
 {
-    return status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_REFUSED;
+    return status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_REJECTED;
 }
 
 static int make_plan(struct test_run *test_run, struct sr_err *err)
@@ -206,7 +206,7 @@ static int restore(struct test_run *test_run, struct sr_err *err)
 static bool is_verdict(const struct test_run *test_run, int status, struct sr_err *err)
 {
     struct sr_err other = {0};
-    bool says_so = status == SR_CORRUPT || status == SR_REFUSED || status == SR_NOT_FOUND ||
+    bool says_so = status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
                    status == SR_FORMAT;
     /* The cluster's own secret must decrypt its backups; a recovery key may be foreign. */
     says_so = says_so || (status == SR_KEY && test_run->options->keys.secret != NULL);

@@ -65,7 +65,7 @@ struct sr_restore_test_result {
 /* Run the test.
  * SR_OK: there is a result, good or bad; release it with sr_restore_test_result_close. Any other
  * status says nothing about the backup, because it could not be tested. SR_NETWORK, SR_TIMEOUT,
- * SR_AGAIN, SR_REFUSED, SR_NOT_FOUND: the target as a whole. SR_NO_SPACE, SR_IO: the disk here.
+ * SR_AGAIN, SR_REJECTED, SR_NOT_FOUND: the target as a whole. SR_NO_SPACE, SR_IO: the disk here.
  * SR_CLOSED. */
 int sr_restore_test(const struct sr_restore_test_options *options,
                     struct sr_restore_test_result **ret, struct sr_err *err);

@@ -48,7 +48,7 @@ struct sr_stage_result {
 };
 
 /* Run the restore. The directory is worthless unless this returns SR_OK.
- * SR_KEY: the keys do not decrypt an archive. SR_REFUSED: an archive is swapped, or does not follow
+ * SR_KEY: the keys do not decrypt an archive. SR_REJECTED: an archive is swapped, or does not follow
  * the one before. SR_CORRUPT: an archive, or the restored state, does not match the manifests.
  * SR_NOT_FOUND: the wanted time is before everything that is there. SR_NO_SPACE, SR_IO,
  * SR_CLOSED. */

@@ -123,29 +123,29 @@ static int follows(const struct sr_staged *staged, const struct sr_archive_heade
     int64_t reached = staged->state.revision;
 
     if (header->cluster_id != staged->options.from_cluster_id) {
-        return sr_err_set(err, SR_REFUSED, "it is of cluster %016llx, not of %016llx",
+        return sr_err_set(err, SR_REJECTED, "it is of cluster %016llx, not of %016llx",
                           (unsigned long long)header->cluster_id,
                           (unsigned long long)staged->options.from_cluster_id);
     }
     if (staged->phase != SR_STAGED_EMPTY && staged->phase != SR_STAGED_READY) {
-        return sr_err_set(err, SR_REFUSED, "the archive before it is not whole");
+        return sr_err_set(err, SR_REJECTED, "the archive before it is not whole");
     }
     if (full != (staged->phase == SR_STAGED_EMPTY)) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           full ? "there is a full archive already"
                                : "changes need a full archive before them");
     }
     if (full && bound > 0 && header->revision > bound) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "it is of revision %lld, and only %lld is wanted: take an earlier one",
                           (long long)header->revision, (long long)bound);
     }
     if (header->revision >= INT64_MAX - staged->options.revision_bump) {
-        return sr_err_set(err, SR_REFUSED, "after revision %lld there are not %lld more",
+        return sr_err_set(err, SR_REJECTED, "after revision %lld there are not %lld more",
                           (long long)header->revision, (long long)staged->options.revision_bump);
     }
     if (!full && header->since > reached) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "it begins after revision %lld, and only %lld is there: changes between "
                           "are missing",
                           (long long)header->since, (long long)reached);

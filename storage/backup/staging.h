@@ -48,7 +48,7 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
                    struct sr_err *err);
 /* Set another time bound for the archives that follow; 0: none. */
 void sr_staged_until(struct sr_staged *staged, uint64_t until_ms);
-/* Begin the next archive. SR_REFUSED: it does not fit, and the text says why; nothing has
+/* Begin the next archive. SR_REJECTED: it does not fit, and the text says why; nothing has
  * changed. */
 int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *header,
                     struct sr_err *err);
@@ -78,7 +78,7 @@ struct sr_staged_result {
     uint8_t state_hash[32];
     bool state_hash_is_original; /* the old cluster had the same hash at this revision */
 };
-/* Complete the state. SR_REFUSED: the bound is before the full backup, which cannot be undone.
+/* Complete the state. SR_REJECTED: the bound is before the full backup, which cannot be undone.
  * SR_NO_SPACE: call again when there is room. SR_CORRUPT: the disk has something else than what was
  * put. SR_CLOSED: options.stopping was set. */
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err);

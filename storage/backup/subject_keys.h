@@ -54,7 +54,7 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
 extern const char SR_OBJECT_ANY_SIGNER[];
 
 /* Make the object @name of @record and @table, for the keys of @keyring, in the empty @ret_file, which
- * the caller wipes. @catalog says who signed before. SR_REFUSED: as sr_subjects_pack. SR_CRYPTO.
+ * the caller wipes. @catalog says who signed before. SR_REJECTED: as sr_subjects_pack. SR_CRYPTO.
  */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__ErasureRecord *record, struct sr_subjects *table,

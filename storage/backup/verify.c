@@ -42,7 +42,7 @@ static void note_fault(struct verifying *verifying, const char *text)
 
 static bool is_fault(int status)
 {
-    return status == SR_CORRUPT || status == SR_REFUSED || status == SR_NOT_FOUND ||
+    return status == SR_CORRUPT || status == SR_REJECTED || status == SR_NOT_FOUND ||
            status == SR_FORMAT || status == SR_KEY; /* it does not have the keys that its manifest
                                                      * names */
 }
@@ -134,7 +134,7 @@ static void judge_signers(struct verifying *verifying, struct sr_manifest *const
     for (size_t i = 0; verifying->options.signed_by == NULL && err->status == SR_OK && i < number;
          i++) {
         if (sr_plan_by(planning, list[i]) == SR_PLAN_BY_STRANGER) {
-            (void)sr_plan_refuse_stranger(planning, list[i], err);
+            (void)sr_plan_reject_unknown_signer(planning, list[i], err);
         }
     }
     if (err->status != SR_OK && !verifying->has_strangers) {

@@ -12,7 +12,7 @@
 
 /* Compare the archive of @manifest with its digests, one group at a time in memory. With @key,
  * which must decrypt it, also check each record; NULL: none.
- * SR_CORRUPT: truncated or edited. SR_REFUSED: swapped. SR_NOT_FOUND: it is missing. SR_CLOSED:
+ * SR_CORRUPT: truncated or edited. SR_REJECTED: swapped. SR_NOT_FOUND: it is missing. SR_CLOSED:
  * @stopping is set. Any other status comes from the target. */
 int sr_verify_archive(struct sr_target *target, const struct sr_manifest *manifest,
                       const struct sr_recovery_private *key, const atomic_bool *stopping,

@@ -95,7 +95,7 @@ static int open_file(struct importing *importing, struct sr_err *err)
             return status;
         }
     } else if (!import->without_digest) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "it has no SHA-256 at its end, so damage could go "
                           "unnoticed");
     }

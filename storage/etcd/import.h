@@ -21,7 +21,7 @@ struct sr_import {
 };
 
 /* Build the state. If this fails, delete what is in the directory. Blocks.
- * SR_FORMAT: the file is no database of etcd. SR_REFUSED: it has no SHA-256. SR_CORRUPT: it is
+ * SR_FORMAT: the file is no database of etcd. SR_REJECTED: it has no SHA-256. SR_CORRUPT: it is
  * damaged. SR_LIMIT: it has a key or value that is too long here; the text says at which revision.
  * Other errors are those of storage/backup/staging.h. */
 int sr_import_run(struct sr_import *import, struct sr_staged_result *ret, struct sr_err *err);

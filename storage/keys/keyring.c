@@ -224,7 +224,7 @@ static int check_header(const char *path, const uint8_t *file, size_t size, uint
                           path, version, incompatible);
     }
     if (cluster != cluster_id || member != member_id) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "keyring %s belongs to member %016llx of cluster %016llx, "
                           "this is member %016llx of cluster %016llx",
                           path, (unsigned long long)member, (unsigned long long)cluster,

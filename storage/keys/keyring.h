@@ -32,7 +32,7 @@ int sr_keyring_create(const char *path, const uint8_t master_key[SR_KEY_BYTES], 
                       uint64_t member_id, struct sr_err *err);
 
 /* Open the keyring file @path. SR_NOT_FOUND; SR_KEY when @master_key does not open it: the KEK is wrong or
- * the file was altered, and nobody can tell which; SR_REFUSED when it belongs to another cluster or
+ * the file was altered, and nobody can tell which; SR_REJECTED when it belongs to another cluster or
  * member; SR_FORMAT; SR_CORRUPT when the file is cut short. */
 int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], uint64_t cluster_id,
                     uint64_t member_id, struct sr_keyring **ret, struct sr_err *err);

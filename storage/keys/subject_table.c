@@ -262,7 +262,7 @@ int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, 
     }
     pthread_rwlock_unlock(&table->lock);
     return has_keys ? SR_OK
-                    : sr_err_set(err, SR_REFUSED, "a subject was erased meanwhile: begin anew");
+                    : sr_err_set(err, SR_REJECTED, "a subject was erased meanwhile: begin anew");
 }
 
 static bool unpack_row(struct sr_subjects *table, struct sr_reader *reader)

@@ -69,7 +69,7 @@ int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_byte
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
                                        uint8_t *ret_key);
 /* Append a piece of the table at @point to @out, which the caller wipes: the epoch key if @first is
- * 0, and up to SR_SUBJECT_PIECE_ROWS rows from @first on. SR_REFUSED: keys of that point have been
+ * 0, and up to SR_SUBJECT_PIECE_ROWS rows from @first on. SR_REJECTED: keys of that point have been
  * destroyed. */
 int sr_subjects_pack(struct sr_subjects *table, struct sr_subjects_point point, uint32_t first,
                      struct sr_buf *out, struct sr_err *err);

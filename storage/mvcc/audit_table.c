@@ -184,7 +184,7 @@ static int find_on_disk(struct sr_audit_cursor *cursor, uint64_t number, struct 
 
 static int pruned(uint64_t base, struct sr_err *err)
 {
-    return sr_err_set(err, SR_REFUSED, "the audit log is pruned up to entry %" PRIu64, base);
+    return sr_err_set(err, SR_REJECTED, "the audit log is pruned up to entry %" PRIu64, base);
 }
 
 /* The block that has entry @number. */

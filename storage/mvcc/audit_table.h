@@ -47,7 +47,7 @@ struct sr_audit_cursor sr_audit_cursor_of(struct sr_view *view, const struct sr_
 void sr_audit_cursor_close(struct sr_audit_cursor *cursor);
 
 /* Move to the last end of a block that is not behind entry @after, which may be any number.
- * SR_REFUSED: that is pruned. SR_LIMIT: try another view. SR_CORRUPT names the place, and the
+ * SR_REJECTED: that is pruned. SR_LIMIT: try another view. SR_CORRUPT names the place, and the
  * caller lets the store fail. */
 int sr_audit_seek(struct sr_audit_cursor *cursor, uint64_t after, struct sr_err *err);
 

@@ -112,10 +112,10 @@ static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
                           (unsigned)incompatible);
     }
     if (sr_read_u64(&reader) != options->cluster_id) {
-        return sr_err_set(err, SR_REFUSED, "database belongs to another cluster");
+        return sr_err_set(err, SR_REJECTED, "database belongs to another cluster");
     }
     if (sr_read_u64(&reader) != options->member_id) {
-        return sr_err_set(err, SR_REFUSED, "database belongs to another member");
+        return sr_err_set(err, SR_REJECTED, "database belongs to another member");
     }
     memcpy(ret_format, value.mv_data, FORMAT_BYTES);
     return SR_OK;

@@ -24,7 +24,7 @@
 /* Write both to a new file. *@ret_data_key_id is the data key that encrypts the names in it. */
 int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
                          uint32_t *ret_data_key_id, struct sr_err *err);
-/* Whose file is this, and can we read it? SR_FORMAT: a newer version made it. SR_REFUSED: it
+/* Whose file is this, and can we read it? SR_FORMAT: a newer version made it. SR_REJECTED: it
  * belongs to another cluster or member. SR_KEY: the keyring is not the one that the file was made
  * with. SR_CORRUPT. */
 int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,

@@ -58,7 +58,7 @@ struct sr_store_options {
 /* Open the store, or create it. This reads and checks every page of an existing file (pages.h,
  * index_check.h), which takes about a second for a gigabyte; but see check_bytes_max. The table
  * `meta` proves that the keys are right before any other table is read: with a wrong name key, LMDB
- * would compare names wrongly. SR_KEY, SR_REFUSED (another cluster's or member's), SR_FORMAT
+ * would compare names wrongly. SR_KEY, SR_REJECTED (another cluster's or member's), SR_FORMAT
  * (newer), SR_CORRUPT, SR_IO, SR_NO_SPACE. */
 int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
                   struct sr_err *err);

@@ -75,7 +75,7 @@ struct sr_txn_weight;
 struct sr_txn_weight *sr_txn_weight_new(const Etcdserverpb__TxnRequest *request);
 void sr_txn_weight_free(struct sr_txn_weight *weight); /* NULL is fine */
 /* As sr_range_step. SR_API_TXN_TOO_LONG: it would look at more than SR_TXN_WORK_MAX names.
- * SR_REFUSED: it exceeds SR_BUDGET_WRITE_KEYS, and @err has the text for the client. */
+ * SR_REJECTED: it exceeds SR_BUDGET_WRITE_KEYS, and @err has the text for the client. */
 int sr_txn_weight_step(struct sr_txn_weight *weight, struct sr_view *view, size_t work_max,
                        enum sr_api_error *ret_error, struct sr_err *err);
 /* Whether @request looks at more than single keys. Only then it needs weighing. */

@@ -284,7 +284,7 @@ static int open_directory(struct sr_raftlog *log, bool is_read_only, struct sr_e
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "open");
     }
     if (!is_read_only && flock(log->dir_fd, LOCK_EX | LOCK_NB) != 0) {
-        return errno == EWOULDBLOCK ? sr_err_set(err, SR_REFUSED, "in use by another process")
+        return errno == EWOULDBLOCK ? sr_err_set(err, SR_REJECTED, "in use by another process")
                                     : sr_err_errno(err, SR_IO, errno, "lock");
     }
     return SR_OK;

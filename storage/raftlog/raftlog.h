@@ -92,7 +92,7 @@ struct sr_raftlog_state {
 };
 
 /* Open the log, or create it. SR_CORRUPT, SR_FORMAT, SR_KEY (files of another member or another
- * data key), SR_REFUSED (another process has the log open), SR_IO, SR_NO_SPACE. The text names the
+ * data key), SR_REJECTED (another process has the log open), SR_IO, SR_NO_SPACE. The text names the
  * segment, the frame and the offset. When the log is damaged, nothing on disk is changed. */
 int sr_raftlog_open(const struct sr_raftlog_options *options, struct sr_raftlog **ret,
                     struct sr_raftlog_state *ret_state, struct sr_err *err);

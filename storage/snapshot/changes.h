@@ -44,7 +44,7 @@ struct sr_incremental_bounds {
 };
 
 /* Begin to read what @store has flushed within @bounds. @markers and @time_ms are as in struct
- * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed. SR_REFUSED:
+ * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed. SR_REJECTED:
  * compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT: there are too
  * many readers or views. Any other status: the store failed. */
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,

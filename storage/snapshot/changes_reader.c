@@ -38,7 +38,7 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
     int status = SR_OK;
 
     if (!follows(after, &event->version)) {
-        return sr_err_set(err, SR_REFUSED, "after revision %lld, place %u, something is missing",
+        return sr_err_set(err, SR_REJECTED, "after revision %lld, place %u, something is missing",
                           (long long)after->revision, (unsigned)after->sub);
     }
     if (reader->chunk.size > 1 &&
@@ -79,7 +79,7 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
     }
     sr_event_reader_close(&events);
     if (reader->exhausted && (after->revision != last || after->sub == 0)) {
-        return sr_err_set(err, SR_REFUSED, "revision %lld is missing", (long long)last);
+        return sr_err_set(err, SR_REJECTED, "revision %lld is missing", (long long)last);
     }
     return status;
 }
@@ -97,7 +97,7 @@ static int fill_slice(struct sr_incremental_reader *reader, struct sr_snapshot_p
     }
     if (sr_pin_is_expired(store, &reader->pin)) {
         status =
-            sr_err_set(err, SR_REFUSED,
+            sr_err_set(err, SR_REJECTED,
                        "compaction has waited for this for too long, or the disk is full: begin "
                        "anew");
     } else if (reader->step == STEP_AUDIT) {
@@ -217,7 +217,7 @@ static int report_failure(struct sr_incremental_reader *reader, struct sr_err *l
     if (err != NULL) {
         *err = *local;
     }
-    return local->status == SR_REFUSED ? SR_REFUSED : sr_store_fail(reader->store, local);
+    return local->status == SR_REJECTED ? SR_REJECTED : sr_store_fail(reader->store, local);
 }
 
 int sr_incremental_reader_next(struct sr_incremental_reader *reader, struct sr_snapshot_chunk *ret,

@@ -68,7 +68,7 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
         return sr_err_set(err, SR_NOT_FOUND, "nothing changed since");
     }
     if (!is_complete_after(&compaction, info->since)) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "a compaction to revision %lld has removed some of it: only a full "
                           "archive has it all",
                           (long long)compaction.target);

@@ -143,7 +143,7 @@ static int fill_versions(struct sr_snapshot_reader *reader, struct sr_view *view
 static int check_pin(const struct sr_snapshot_reader *reader, struct sr_err *err)
 {
     return sr_pin_is_expired(reader->store, &reader->pin)
-               ? sr_err_set(err, SR_REFUSED,
+               ? sr_err_set(err, SR_REJECTED,
                             "compaction has waited for this image for too long, or the disk is "
                             "full: begin anew")
                : SR_OK;
@@ -237,8 +237,8 @@ static int report_failure(struct sr_snapshot_reader *reader, struct sr_err *loca
     if (err != NULL) {
         *err = *local;
     }
-    if (local->status == SR_REFUSED) {
-        return SR_REFUSED;
+    if (local->status == SR_REJECTED) {
+        return SR_REJECTED;
     }
     return sr_store_fail(reader->store, local);
 }

@@ -79,7 +79,7 @@ struct sr_snapshot_info {
 /* Begin to read a snapshot of @store, as its last flush left it. Until the reader is closed,
  * compaction and the forgetting of request ids wait for it, but not for ever. They continue after
  * SR_SNAPSHOT_PIN_MS_MAX, or when the disk runs into its reserve. From then on the reader returns
- * SR_REFUSED, and the snapshot has to start again at a later point. So it has if an erasure
+ * SR_REJECTED, and the snapshot has to start again at a later point. So it has if an erasure
  * destroys a key before the subjects' keys were read. SR_NOT_FOUND: nothing is flushed yet.
  * SR_LIMIT: there are too many views or readers; try again later. Any other status: the store
  * failed. */
@@ -96,7 +96,7 @@ void sr_snapshot_reader_info(const struct sr_snapshot_reader *reader, struct sr_
 int sr_snapshot_reader_seek(struct sr_snapshot_reader *reader,
                             const struct sr_snapshot_position *position, struct sr_err *err);
 /* Read the next chunk. Its data is valid until the next call. SR_NOT_FOUND: the last one has been
- * read. SR_LIMIT: nothing has changed; try again. SR_REFUSED: see sr_snapshot_reader_open. Any
+ * read. SR_LIMIT: nothing has changed; try again. SR_REJECTED: see sr_snapshot_reader_open. Any
  * other status: the store failed. */
 int sr_snapshot_reader_next(struct sr_snapshot_reader *reader, struct sr_snapshot_chunk *ret,
                             struct sr_err *err);
@@ -136,7 +136,7 @@ void sr_snapshot_writer_position(const struct sr_snapshot_writer *writer,
  * sr_snapshot_writer_finish is left to do. @ret_index: the log index of the snapshot. */
 bool sr_snapshot_writer_is_complete(const struct sr_snapshot_writer *writer, uint64_t *ret_index);
 /* Stage the next chunk; its data is copied.
- * SR_CORRUPT: it is damaged, or not the next chunk of this snapshot. SR_REFUSED: the snapshot
+ * SR_CORRUPT: it is damaged, or not the next chunk of this snapshot. SR_REJECTED: the snapshot
  * belongs to another cluster. SR_FORMAT: a newer version made it. SR_NO_SPACE: nothing was taken;
  * put the same chunk again when there is room. After any other error the writer can only be closed.
  */

@@ -45,7 +45,7 @@ int sr_snapshot_writer_use_header(struct sr_snapshot_writer *writer, struct sr_b
     status = sr_snapshot_header_unpack((struct sr_bytes){writer->header.data, writer->header.size},
                                        &writer->point, err);
     if (status == SR_OK && writer->point.cluster_id != wanted) {
-        return sr_err_set(err, SR_REFUSED, "it is of another cluster");
+        return sr_err_set(err, SR_REJECTED, "it is of another cluster");
     }
     if (status == SR_OK) {
         sr_cluster_part_foresee(writer->store, writer->new_cluster != NULL

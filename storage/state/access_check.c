@@ -130,7 +130,7 @@ enum sr_api_error sr_access_identify(const struct sr_access *access,
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_access_refuses(struct sr_access *access, const Strongroom__Command *command)
+enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom__Command *command)
 {
     const Strongroom__Caller *caller = command->user;
     bool logs_in =

@@ -24,7 +24,7 @@ bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
                               const Strongroom__V1__AuditPolicy *wanted);
 
 /* Append the signed proof of this node's copy to @out, or nothing if there is no entry.
- * SR_NOT_FOUND: the cluster has no signing key yet, or the record has just changed. SR_REFUSED,
+ * SR_NOT_FOUND: the cluster has no signing key yet, or the record has just changed. SR_REJECTED,
  * SR_LIMIT: try again. Otherwise the store has failed. */
 int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err);
 

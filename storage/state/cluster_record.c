@@ -207,7 +207,7 @@ static bool has_put(const Strongroom__Command *command)
             sr_txn_has_put(command->txn));
 }
 
-enum sr_api_error sr_cluster_refuses(const struct sr_store *store,
+enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
                                      const Strongroom__Command *command)
 {
     const struct sr_part *part = store->parts[SR_PART_CLUSTER];

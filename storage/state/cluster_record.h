@@ -29,7 +29,7 @@ int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                      const Strongroom__ClusterChange *change, struct sr_reply *reply,
                      enum sr_api_error *ret_error, struct sr_err *err);
 /* Apply thread: whether an alarm forbids @command. SR_API_NONE, or the error to answer with. */
-enum sr_api_error sr_cluster_refuses(const struct sr_store *store,
+enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
                                      const Strongroom__Command *command);
 
 #endif

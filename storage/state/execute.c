@@ -150,7 +150,7 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
         return SR_OK;
     }
     (void)sr_access_take(access, store->parts[SR_PART_USERS], NULL);
-    *ret_error = sr_access_refuses(access, command);
+    *ret_error = sr_access_authorize(access, command);
     return *ret_error == SR_API_NONE ? sr_lease_access(store, access, command, ret_error, err)
                                      : SR_OK;
 }
@@ -200,7 +200,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
             return status;
         }
     }
-    outcome->error = sr_cluster_refuses(store, command);
+    outcome->error = sr_cluster_check_alarms(store, command);
     if (outcome->error == SR_API_NONE && has_id && sr_requests_are_full(store)) {
         outcome->error = SR_API_TOO_MANY_REQUESTS;
     }

@@ -9,11 +9,11 @@
 #include "base/alloc.h"
 #include "storage/mvcc/lease_keys.h"
 
-struct question {
+struct access_check {
     struct sr_view *view;
     struct sr_access *access;
     const char *user;
-    bool is_refused;
+    bool is_denied;
 };
 
 bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
@@ -29,64 +29,64 @@ bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_acces
     return permitted;
 }
 
-static int ask_lease(struct question *question, int64_t lease, struct sr_err *err)
+static int check_lease(struct access_check *access_check, int64_t lease, struct sr_err *err)
 {
     struct sr_lease_search search = {.lease = lease};
-    if (lease == 0 || question->is_refused) {
+    if (lease == 0 || access_check->is_denied) {
         return SR_OK;
     }
-    int status = sr_lease_search_go_on(&search, question->view, SIZE_MAX, err);
+    int status = sr_lease_search_go_on(&search, access_check->view, SIZE_MAX, err);
     if (status == SR_OK) {
-        question->is_refused = !sr_lease_keys_permitted(&search.names, question->access,
-                                                        question->user, SR_RIGHT_WRITE);
+        access_check->is_denied = !sr_lease_keys_permitted(&search.names, access_check->access,
+                                                        access_check->user, SR_RIGHT_WRITE);
     }
     sr_lease_search_close(&search);
     return status;
 }
 
-static int ask_txn(struct question *question, const Etcdserverpb__TxnRequest *txn,
+static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
                    struct sr_err *err);
 
-static int ask_ops(struct question *question, Etcdserverpb__RequestOp *const *ops, size_t count,
+static int check_ops(struct access_check *access_check, Etcdserverpb__RequestOp *const *ops, size_t count,
                    struct sr_err *err)
 {
     int status = SR_OK;
     for (size_t i = 0; status == SR_OK && i < count; i++) {
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            status = ask_lease(question, ops[i]->request_put->lease, err);
+            status = check_lease(access_check, ops[i]->request_put->lease, err);
         } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            status = ask_txn(question, ops[i]->request_txn, err);
+            status = check_txn(access_check, ops[i]->request_txn, err);
         }
     }
     return status;
 }
 
-static int ask_txn(struct question *question, const Etcdserverpb__TxnRequest *txn,
+static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
                    struct sr_err *err)
 {
-    int status = ask_ops(question, txn->success, txn->n_success, err);
-    return status == SR_OK ? ask_ops(question, txn->failure, txn->n_failure, err) : status;
+    int status = check_ops(access_check, txn->success, txn->n_success, err);
+    return status == SR_OK ? check_ops(access_check, txn->failure, txn->n_failure, err) : status;
 }
 
 int sr_lease_access(struct sr_store *store, struct sr_access *access,
                     const Strongroom__Command *command, enum sr_api_error *ret_error,
                     struct sr_err *err)
 {
-    struct question question = {.view = sr_writer_view(store), .access = access};
+    struct access_check access_check = {.view = sr_writer_view(store), .access = access};
     int status = SR_OK;
     if (command->user == NULL || sr_access_is_root(access, command->user->user)) {
         return SR_OK;
     }
-    question.user = command->user->user;
+    access_check.user = command->user->user;
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
-        status = ask_lease(&question, command->put->lease, err);
+        status = check_lease(&access_check, command->put->lease, err);
     } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
-        status = ask_txn(&question, command->txn, err);
+        status = check_txn(&access_check, command->txn, err);
     } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_LEASE &&
                command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
-        status = ask_lease(&question, command->lease->revoke->id, err);
+        status = check_lease(&access_check, command->lease->revoke->id, err);
     }
-    if (question.is_refused) {
+    if (access_check.is_denied) {
         *ret_error = SR_API_PERMISSION_DENIED;
     }
     return status;

@@ -121,7 +121,7 @@ int sr_range_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
     return sr_view_get(view, key, revision, ret_version, err);
 }
 
-static int refuse_range(enum sr_api_error error, enum sr_api_error *ret_error, struct sr_err *err)
+static int reject_range(enum sr_api_error error, enum sr_api_error *ret_error, struct sr_err *err)
 {
     *ret_error = error;
     return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
@@ -151,10 +151,10 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
     range->header_revision = sr_view_revision(view);
     range->revision = request->revision > 0 ? request->revision : range->header_revision;
     if (range->revision > range->header_revision) {
-        return refuse_range(SR_API_FUTURE_REVISION, ret_error, err);
+        return reject_range(SR_API_FUTURE_REVISION, ret_error, err);
     }
     if (range->revision < sr_view_compact_revision(view)) {
-        return refuse_range(SR_API_COMPACTED, ret_error, err);
+        return reject_range(SR_API_COMPACTED, ret_error, err);
     }
     return SR_OK;
 }
@@ -169,7 +169,7 @@ static int go_on(struct sr_range *range, struct sr_view *view, enum sr_api_error
         return SR_OK;
     }
     if (range->request->revision > 0 || range->restarts == RESTARTS_MAX) {
-        return refuse_range(SR_API_COMPACTED, ret_error, err);
+        return reject_range(SR_API_COMPACTED, ret_error, err);
     }
     range->restarts++;
     range->is_overtaken = false;
@@ -209,7 +209,7 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
         cut_chunk(range, size, work);
     }
     if (range->body->size > range->bytes_max || size > range->bytes_max - range->body->size) {
-        return refuse_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
+        return reject_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
     }
     if (with_value) {
         sr_work_spend_value(work, version);
@@ -243,7 +243,7 @@ static int take_candidate(struct sr_range *range, struct sr_view *view, struct s
             sr_work_spend_value(work, version);
         }
         int status = sr_range_sorter_add(range->sorter, view, key, version, err);
-        return status == SR_LIMIT ? refuse_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err)
+        return status == SR_LIMIT ? reject_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err)
                                   : status;
     }
     if (request->limit > 0 && range->matched > request->limit) {

@@ -37,7 +37,7 @@ struct sr_txn_read {
     struct sr_buf body;
 };
 
-static int refuse_read(enum sr_api_error error, enum sr_api_error *ret_error, struct sr_err *err)
+static int reject_read(enum sr_api_error error, enum sr_api_error *ret_error, struct sr_err *err)
 {
     *ret_error = error;
     return sr_err_set(err, SR_INVALID, "%s", sr_api_error_text(error));
@@ -76,7 +76,7 @@ static int enter(struct sr_txn_read *read, struct sr_view *view, enum sr_api_err
 {
     if (read->revision != 0 && read->oldest < sr_view_compact_revision(view)) {
         if (read->restarts == RESTARTS_MAX) {
-            return refuse_read(SR_API_COMPACTED, ret_error, err);
+            return reject_read(SR_API_COMPACTED, ret_error, err);
         }
         read->restarts++;
         forget(read);
@@ -102,10 +102,10 @@ static int decide(struct sr_txn_read *read, struct sr_view *view, struct sr_work
     for (size_t i = 0; i < read->branch.count; i++) {
         int64_t revision = read->branch.ops[i]->request_range->revision;
         if (revision > read->revision) {
-            return refuse_read(SR_API_FUTURE_REVISION, ret_error, err);
+            return reject_read(SR_API_FUTURE_REVISION, ret_error, err);
         }
         if (revision != 0 && revision < sr_view_compact_revision(view)) {
-            return refuse_read(SR_API_COMPACTED, ret_error, err);
+            return reject_read(SR_API_COMPACTED, ret_error, err);
         }
         if (revision > 0 && revision < read->oldest) {
             read->oldest = revision;
@@ -140,7 +140,7 @@ static int read_ranges(struct sr_txn_read *read, struct sr_view *view, struct sr
         }
         int status = sr_range_go_on(read->range, view, work, ret_error, err);
         if (status == SR_OK && read->body.size > SR_RESPONSE_BYTES_MAX) {
-            status = refuse_read(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
+            status = reject_read(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
         }
         if (status != SR_OK) {
             return status;
@@ -248,9 +248,9 @@ int sr_txn_weight_step(struct sr_txn_weight *weight, struct sr_view *view, size_
         return status == SR_OK && begin_memory_pass(weight) ? SR_AGAIN : status;
     }
     return weight->path.for_memory
-               ? sr_err_set(err, SR_REFUSED,
+               ? sr_err_set(err, SR_REJECTED,
                             "strongroom: this node has memory for a write that deletes or sorts "
                             "fewer than %zu keys: use smaller ranges",
                             sr_budget(SR_BUDGET_WRITE_KEYS))
-               : refuse_read(SR_API_TXN_TOO_LONG, ret_error, err);
+               : reject_read(SR_API_TXN_TOO_LONG, ret_error, err);
 }

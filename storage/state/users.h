@@ -83,6 +83,6 @@ enum sr_api_error sr_access_identify(const struct sr_access *access,
                                      const Strongroom__Caller *caller);
 /* Why @caller may not have @command applied, by what @access knows. SR_API_NONE: it may. Commands
  * without a caller are a node's own. */
-enum sr_api_error sr_access_refuses(struct sr_access *access, const Strongroom__Command *command);
+enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom__Command *command);
 
 #endif

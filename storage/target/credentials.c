@@ -47,14 +47,14 @@ static int read_file(const char *path, char *text, size_t *ret_size, struct sr_e
     if (fd < 0) {
         int status = errno == ENOENT             ? SR_NOT_FOUND
                      : sr_err_is_shortage(errno) ? SR_AGAIN
-                                                 : SR_REFUSED;
+                                                 : SR_REJECTED;
         return sr_err_errno(err, status, errno, "credentials file %s", path);
     }
     int status = SR_OK;
     if (fstat(fd, &info) != 0 || !S_ISREG(info.st_mode)) {
         status = sr_err_set(err, SR_INVALID, "credentials file %s: not a file", path);
     } else if (sr_secret_file_is_open(&info)) {
-        status = sr_err_set(err, SR_REFUSED,
+        status = sr_err_set(err, SR_REJECTED,
                             "credentials file %s: mode %04o lets others at it; run: chmod 0600 %s",
                             path, (unsigned)info.st_mode & 07777u, path);
     } else {

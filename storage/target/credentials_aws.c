@@ -117,7 +117,7 @@ static int request(struct exchange *exchange, const char *method, const char *ba
     struct sr_s3_error error;
     sr_s3_xml_error((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size},
                     &error);
-    return sr_err_set(err, status >= 500 || status == 429 ? SR_AGAIN : SR_REFUSED,
+    return sr_err_set(err, status >= 500 || status == 429 ? SR_AGAIN : SR_REJECTED,
                       "%s: HTTP %ld %s", exchange->provider, status, error.code);
 }
 
@@ -153,7 +153,7 @@ static int read_token(struct exchange *exchange, const char *path, struct sr_err
         (void)close(fd);
     }
     if (size < 0) {
-        return sr_err_errno(err, SR_REFUSED, (int)-size, "%s: %s", exchange->provider, path);
+        return sr_err_errno(err, SR_REJECTED, (int)-size, "%s: %s", exchange->provider, path);
     }
     exchange->response[size] = 0;
     return set_token(exchange, exchange->response, err);

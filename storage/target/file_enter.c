@@ -23,7 +23,7 @@ static int step_failed(int parent, const char *part, struct sr_err *err)
     int failed = errno;
     struct stat info;
     if (fstatat(parent, part, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISLNK(info.st_mode)) {
-        return sr_err_set(err, SR_REFUSED, "%.64s is a symbolic link, and none is followed", part);
+        return sr_err_set(err, SR_REJECTED, "%.64s is a symbolic link, and none is followed", part);
     }
     return sr_err_errno(err, sr_file_meaning(failed), failed, "its directory");
 }

@@ -42,7 +42,7 @@ int sr_file_meaning(int number)
     case EPERM:
     case EROFS:
     case ELOOP:
-        return SR_REFUSED;
+        return SR_REJECTED;
     case ENOENT:
     case ENOTDIR:
         return SR_NOT_FOUND;

@@ -49,7 +49,7 @@ struct sr_file_place {
     const char *name;
 };
 /* Open the directory of @name; @ret points into @name. With @make, missing directories are created.
- * SR_REFUSED: there is a symbolic link on the way. */
+ * SR_REJECTED: there is a symbolic link on the way. */
 int sr_file_enter(struct sr_target *target, const char *name, bool make, struct sr_file_place *ret,
                   struct sr_err *err);
 /* Sync the directory @fd. */

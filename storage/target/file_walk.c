@@ -79,7 +79,7 @@ static int walk_one(const char *root, const char *parent, const char *prefix,
     if (dir == NULL) {
         return errno == ENOENT && parent[0] != 0
                    ? SR_OK
-                   : sr_err_errno(err, errno == EACCES ? SR_REFUSED : SR_IO, errno,
+                   : sr_err_errno(err, errno == EACCES ? SR_REJECTED : SR_IO, errno,
                                   "read the directory");
     }
     errno = 0;

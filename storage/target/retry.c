@@ -21,7 +21,7 @@ struct sr_verdict sr_retry_transport(CURLcode result)
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_ISSUER_ERROR:
     case CURLE_SSL_PINNEDPUBKEYNOTMATCH:
-        return (struct sr_verdict){.status = SR_REFUSED,
+        return (struct sr_verdict){.status = SR_REJECTED,
                                    .advice = "is ca_file the CA of that server?"};
     case CURLE_SSL_CACERT_BADFILE:
     case CURLE_URL_MALFORMAT:
@@ -42,13 +42,13 @@ struct known {
 };
 
 static const struct known known[] = {
-    {"ExpiredToken", {SR_REFUSED, true, true, "the session token has expired"}},
-    {"ExpiredTokenException", {SR_REFUSED, true, true, "the session token has expired"}},
-    {"TokenRefreshRequired", {SR_REFUSED, true, true, "the session token has expired"}},
-    {"InvalidToken", {SR_REFUSED, true, true, "the session token is not valid"}},
-    {"InvalidAccessKeyId", {SR_REFUSED, true, true, "the access key is not known there"}},
-    {"SignatureDoesNotMatch", {SR_REFUSED, true, true, "the secret key does not fit"}},
-    {"RequestTimeTooSkewed", {SR_REFUSED, false, false, "the clocks differ too much"}},
+    {"ExpiredToken", {SR_REJECTED, true, true, "the session token has expired"}},
+    {"ExpiredTokenException", {SR_REJECTED, true, true, "the session token has expired"}},
+    {"TokenRefreshRequired", {SR_REJECTED, true, true, "the session token has expired"}},
+    {"InvalidToken", {SR_REJECTED, true, true, "the session token is not valid"}},
+    {"InvalidAccessKeyId", {SR_REJECTED, true, true, "the access key is not known there"}},
+    {"SignatureDoesNotMatch", {SR_REJECTED, true, true, "the secret key does not fit"}},
+    {"RequestTimeTooSkewed", {SR_REJECTED, false, false, "the clocks differ too much"}},
     {"QuotaExceeded", {SR_NO_SPACE, false, false, NULL}},
     {"InsufficientStorage", {SR_NO_SPACE, false, false, NULL}},
     {"XMinioStorageFull", {SR_NO_SPACE, false, false, NULL}},
@@ -61,8 +61,8 @@ static const struct known known[] = {
     {"OperationAborted", {SR_AGAIN, true, false, NULL}},
     {"ConditionalRequestConflict", {SR_AGAIN, true, false, NULL}},
     {"InternalError", {SR_AGAIN, true, false, NULL}},
-    {"PermanentRedirect", {SR_REFUSED, false, false, "the bucket is in another region"}},
-    {"AuthorizationHeaderMalformed", {SR_REFUSED, false, false, "is it the bucket's region?"}},
+    {"PermanentRedirect", {SR_REJECTED, false, false, "the bucket is in another region"}},
+    {"AuthorizationHeaderMalformed", {SR_REJECTED, false, false, "is it the bucket's region?"}},
 };
 
 static struct sr_verdict by_number(long http_status)
@@ -83,14 +83,14 @@ static struct sr_verdict by_number(long http_status)
     case 302:
     case 307:
     case 308:
-        return (struct sr_verdict){.status = SR_REFUSED,
+        return (struct sr_verdict){.status = SR_REJECTED,
                                    .advice = "the bucket is in another region"};
     case 401:
     case 403:
-        return (struct sr_verdict){.status = SR_REFUSED, .retry = true, .credentials = true};
+        return (struct sr_verdict){.status = SR_REJECTED, .retry = true, .credentials = true};
     case 407:
     case 409:
-        return (struct sr_verdict){.status = SR_REFUSED};
+        return (struct sr_verdict){.status = SR_REJECTED};
     case 404:
     case 410:
         return (struct sr_verdict){.status = SR_NOT_FOUND};

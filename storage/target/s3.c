@@ -130,10 +130,10 @@ static int take_endpoint(struct sr_s3 *s3, const char *endpoint, bool *ret_plain
         return sr_err_set(err, SR_INVALID, "endpoint is https://HOST or https://HOST:PORT");
     }
     if (*ret_plain && !is_loopback(host)) {
-        return sr_err_set(err, SR_REFUSED, "endpoint without TLS: only a loopback address");
+        return sr_err_set(err, SR_REJECTED, "endpoint without TLS: only a loopback address");
     }
     if (*ret_plain && s3->proxy != NULL) {
-        return sr_err_set(err, SR_REFUSED, "endpoint without TLS: not through a proxy");
+        return sr_err_set(err, SR_REJECTED, "endpoint without TLS: not through a proxy");
     }
     snprintf(s3->origin, sizeof(s3->origin), "%s%s%s%.*s", *ret_plain ? "http://" : "https://",
              s3->virtual_host ? s3->bucket : "", s3->virtual_host ? "." : "", (int)size, host);
@@ -277,14 +277,14 @@ static int check_location(struct sr_s3 *s3, const char *header, struct sr_err *e
         status = ask_bucket(s3, "location=", on_location, &location, err);
     }
     if (status == SR_OK && !location.is_told) {
-        status = sr_err_set(err, SR_REFUSED, "the answer is about something else");
+        status = sr_err_set(err, SR_REJECTED, "the answer is about something else");
     }
     if (status != SR_OK) {
         sr_err_prefix(err, "residency: it does not say in which region the bucket is");
         return status;
     }
     if (location.region[0] != 0 && strcmp(location.region, s3->region) != 0) {
-        return sr_err_set(err, SR_REFUSED, "the bucket is in region %s, and not in %s",
+        return sr_err_set(err, SR_REJECTED, "the bucket is in region %s, and not in %s",
                           location.region, s3->region);
     }
     return SR_OK;
@@ -311,10 +311,10 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     }
     status = ask_bucket(s3, "object-lock=", on_lock, &locks, err);
     if (status == SR_NOT_FOUND || (status == SR_OK && !locks)) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "a lock is configured, but the bucket was made without object lock");
     }
-    return status == SR_REFUSED ? SR_OK : status; /* we may lack the permission to ask */
+    return status == SR_REJECTED ? SR_OK : status; /* we may lack the permission to ask */
 }
 
 /* ---- Open ---- */

@@ -38,7 +38,7 @@ struct sr_s3 {
     /* Copies of the configuration; NULL where it has none. */
     char *region, *ca_file, *proxy, *credentials_file, *credentials_command, *profile;
     char *storage_class, *sse_kms_key, *acl;
-    bool acl_refused; /* the server refused the default one */
+    bool acl_rejected; /* the server refused the default one */
     enum sr_target_sse sse;
     enum sr_target_lock object_lock_mode;
     bool checksum_sha256;

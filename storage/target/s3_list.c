@@ -227,7 +227,7 @@ static int remove_version(struct sr_s3 *s3, const char *name, const char *versio
     sr_buf_close(&query);
     int status = sr_s3_request_run(s3, &request, err);
     if (status == SR_FORMAT && request.exchange.response.status == 400) {
-        status = sr_err_set(err, SR_REFUSED, "%s", request.err.text); /* MinIO: it is locked */
+        status = sr_err_set(err, SR_REJECTED, "%s", request.err.text); /* MinIO: it is locked */
     }
     sr_s3_request_close(&request);
     return status;

@@ -197,7 +197,7 @@ int sr_s3_remove(struct sr_target *target, const char *name, struct sr_err *err)
     if (status == SR_OK && count == 0) { /* it has a version id, but lists no versions */
         return remove_plainly(s3, name, err);
     }
-    if (status == SR_REFUSED && object.retain_until_ms != 0) {
+    if (status == SR_REJECTED && object.retain_until_ms != 0) {
         sr_err_prefix(err, "a lock holds it");
     }
     return status;

@@ -41,7 +41,7 @@ static void add_lock(struct sr_s3_request *request, const struct sr_s3_put *put)
 
 static void add_acl(struct sr_s3_request *request, const struct sr_s3 *s3)
 {
-    const char *acl = s3->acl != NULL ? s3->acl : s3->acl_refused ? SR_S3_ACL_NONE : SR_S3_ACL;
+    const char *acl = s3->acl != NULL ? s3->acl : s3->acl_rejected ? SR_S3_ACL_NONE : SR_S3_ACL;
     if (strcmp(acl, SR_S3_ACL_NONE) != 0) {
         sr_s3_header(request, "x-amz-acl", acl);
     }
@@ -84,11 +84,11 @@ static int run_making(struct sr_s3_put *put, struct sr_s3_request *request, stru
     int status = sr_s3_request_run(s3, request, &why);
     long http_status = request->exchange.response.status;
     bool may_be_acl = (http_status == 400 || http_status == 403 || http_status == 501) &&
-                      request->verdict.advice == NULL && s3->acl == NULL && !s3->acl_refused;
+                      request->verdict.advice == NULL && s3->acl == NULL && !s3->acl_rejected;
     if (status != SR_OK && may_be_acl) {
-        s3->acl_refused = true;
-        s3->acl_refused = sr_s3_request_run(s3, request, NULL) == SR_OK;
-        status = s3->acl_refused ? SR_OK : status;
+        s3->acl_rejected = true;
+        s3->acl_rejected = sr_s3_request_run(s3, request, NULL) == SR_OK;
+        status = s3->acl_rejected ? SR_OK : status;
     }
     if (status == SR_OK && may_be_acl) {
         sr_log(SR_LOG_WARN, "offsite",
@@ -326,7 +326,7 @@ static int look_again(struct sr_s3_put *put, uint64_t until_ms, struct sr_target
 {
     int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
     if (status == SR_OK && (ret->size != put->base.size || ret->retain_until_ms < until_ms)) {
-        status = sr_err_set(err, SR_REFUSED,
+        status = sr_err_set(err, SR_REJECTED,
                             "it has arrived, but is not locked: the server does not know how");
     }
     return status;

@@ -43,14 +43,14 @@ void sr_s3_explain(struct sr_s3_request *request, const struct sr_s3_error *erro
                    verdict->advice != NULL ? verdict->advice : "");
         return;
     }
-    if (verdict->status == SR_REFUSED) {
+    if (verdict->status == SR_REJECTED) {
         compare_clocks(exchange->response.date_ms, clock);
     }
     sr_err_set(&request->err, verdict->status, "the server answers %ld%s%s%s%s%s%s%s%s",
                exchange->response.status, error->code[0] != 0 ? " " : "", error->code, tries,
                verdict->advice != NULL ? "; " : "", verdict->advice != NULL ? verdict->advice : "",
-               region[0] != 0 && verdict->status == SR_REFUSED ? "; its region is " : "",
-               verdict->status == SR_REFUSED ? region : "", clock);
+               region[0] != 0 && verdict->status == SR_REJECTED ? "; its region is " : "",
+               verdict->status == SR_REJECTED ? region : "", clock);
 }
 
 /* ---- A refusal without a word ---- */
@@ -77,7 +77,7 @@ void sr_s3_ask_why(struct sr_s3_request *head)
                                 .last_words = true,
                                 .prepare = add_range,
                                 .take = want_nothing};
-    if (sr_s3_request_run(head->s3, &get, NULL) == SR_REFUSED) {
+    if (sr_s3_request_run(head->s3, &get, NULL) == SR_REJECTED) {
         head->err = get.err;
     }
     sr_s3_request_close(&get);

@@ -232,7 +232,7 @@ static struct sr_verdict judge_response(struct sr_s3_request *request, struct sr
     /* An answer to HEAD has no body that could say what is wrong with the credentials. */
     if (request->method == SR_HTTP_HEAD &&
         (exchange->response.status == 400 || exchange->response.status == 403)) {
-        verdict = (struct sr_verdict){.status = SR_REFUSED, .retry = true, .credentials = true};
+        verdict = (struct sr_verdict){.status = SR_REJECTED, .retry = true, .credentials = true};
     }
     return verdict;
 }
@@ -307,7 +307,7 @@ int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr
         sr_http_step(s3->http, wait_ms);
         wait_ms = sr_s3_request_step(request);
     }
-    if (request->method == SR_HTTP_HEAD && request->status == SR_REFUSED &&
+    if (request->method == SR_HTTP_HEAD && request->status == SR_REJECTED &&
         request->exchange.response.status >= 400) {
         sr_s3_ask_why(request);
     }

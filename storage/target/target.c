@@ -59,7 +59,7 @@ static int check_residency(const struct sr_target_config *config, struct sr_err 
         return SR_OK;
     }
     if (config->region == NULL) {
-        return sr_err_set(err, SR_REFUSED,
+        return sr_err_set(err, SR_REJECTED,
                           "residency is configured, but not the region of this target");
     }
     for (size_t i = 0; i < config->allowed_regions_count; i++) {
@@ -67,7 +67,7 @@ static int check_residency(const struct sr_target_config *config, struct sr_err 
             return SR_OK;
         }
     }
-    return sr_err_set(err, SR_REFUSED, "the data must not lie in region %s", config->region);
+    return sr_err_set(err, SR_REJECTED, "the data must not lie in region %s", config->region);
 }
 
 static int open_by_scheme(const struct sr_target_config *config, struct sr_target **ret,
@@ -380,7 +380,7 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
     sr_free(data);
     struct sr_err why = {0};
     int removed = sr_target_remove(target, name, &why);
-    if (status == SR_OK && removed != SR_OK && removed != SR_REFUSED) {
+    if (status == SR_OK && removed != SR_OK && removed != SR_REJECTED) {
         status = sr_err_set(err, removed, "%s", why.text);
     }
     return status;

@@ -16,7 +16,7 @@
  *   SR_NETWORK    the target was not reached, or the connection broke; retries did not help
  *   SR_TIMEOUT    the target was reached, but nothing moved
  *   SR_AGAIN      the server was overloaded or failed (5xx, 429); retries did not help
- *   SR_REFUSED    credentials, permissions, a lock or a residency rule: a person has to act
+ *   SR_REJECTED    credentials, permissions, a lock or a residency rule: a person has to act
  *   SR_NOT_FOUND  no such object, bucket, directory or credentials file
  *   SR_EXISTS     an object of that name exists
  *   SR_NO_SPACE   the target is full, or a quota is used up
@@ -119,7 +119,7 @@ static inline struct sr_target_config sr_target_config_for_url(struct sr_target_
 struct sr_target;
 
 /* Check @config, residency included, and prepare the target. This neither connects nor looks
- * whether the target exists. SR_INVALID, SR_REFUSED (residency). */
+ * whether the target exists. SR_INVALID, SR_REJECTED (residency). */
 int sr_target_open(const struct sr_target_config *config, struct sr_target **ret,
                    struct sr_err *err);
 /* Close the target. No put may be open. NULL is fine. */
@@ -227,7 +227,7 @@ int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err);
 
-/* Remove @name with all its versions, even if a delete marker hides it. SR_REFUSED: it is locked.
+/* Remove @name with all its versions, even if a delete marker hides it. SR_REJECTED: it is locked.
  * SR_NOT_FOUND: it does not exist. */
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err);
 

@@ -54,7 +54,7 @@ static bool is_answered_locally(struct member *member, const struct sr_read *rea
 {
     const struct world *world = member->world;
     enum service_kind kind =
-        world_has_bug(world, WORLD_BUG_HASTY_READ) ? SERVICE_RANGE : SERVICE_REFUSAL;
+        world_has_bug(world, WORLD_BUG_HASTY_READ) ? SERVICE_RANGE : API_PENDING_CATCH_UP;
     if (world_has_bug(world, WORLD_BUG_HASTY_READ | WORLD_BUG_HASTY_REFUSAL)) {
         const struct rpc_request *request =
             request_of(&member->api, read->origin, read->sequence, kind);

@@ -69,7 +69,7 @@ static int transfer(struct member *member, struct sr_snapshot_reader *reader,
     sr_snapshot_writer_position(writer, &position);
     int status = sr_snapshot_reader_seek(reader, &position, err);
     if (status == SR_NOT_FOUND) {
-        return SR_REFUSED; /* what is staged is of another snapshot */
+        return SR_REJECTED; /* what is staged is of another snapshot */
     }
     while (status == SR_OK && left-- > 0) {
         status = sr_snapshot_reader_next(reader, &chunk, err);
@@ -124,7 +124,7 @@ void member_snapshot_fetch(struct member *member)
     if (status == SR_OK) {
         member->snapshot_due = true;
         faults_aim(&world->members[member->snapshot_from], STEP_SNAPSHOT_SENT);
-    } else if (status == SR_REFUSED) {
+    } else if (status == SR_REJECTED) {
         sr_check(sr_incoming_discard(&member->place, &err) == SR_OK);
     } else if (status != SR_AGAIN && status != SR_NOT_FOUND && status != SR_LIMIT) {
         world_violate(world, "member %zu cannot take an image: %.300s", member->at + 1, err.text);

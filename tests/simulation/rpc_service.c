@@ -103,7 +103,7 @@ static void call_resume(struct sr_call *call)
 const struct sr_call_operations rpc_operations = {.reply = call_reply,
                                                   .send = call_send,
                                                   .end = call_end,
-                                                  .refuse = call_refuse,
+                                                  .reject = call_refuse,
                                                   .read = call_read,
                                                   .gather = call_gather,
                                                   .resume = call_resume,

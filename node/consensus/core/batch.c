@@ -36,7 +36,7 @@ static struct sr_core_forwarded *forwarded_of(struct sr_mail *mail)
     return sr_container(mail, struct sr_core_forwarded, mail);
 }
 
-void sr_core_proposal_refuse(struct sr_core *core, struct sr_proposal *proposal,
+void sr_core_proposal_reject(struct sr_core *core, struct sr_proposal *proposal,
                              enum sr_api_error error)
 {
     sr_count(&core->metrics->proposals_failed, 1);
@@ -47,12 +47,12 @@ void sr_core_proposal_refuse(struct sr_core *core, struct sr_proposal *proposal,
 void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal)
 {
     if (core->failed || core->stepping_down) {
-        sr_core_proposal_refuse(core, proposal, SR_API_STOPPED);
+        sr_core_proposal_reject(core, proposal, SR_API_STOPPED);
         return;
     }
     if (proposal->command.size >
         SR_BATCH_BYTES_MAX - SR_BATCH_HEADER_BYTES - COMMAND_HEADER_BYTES) {
-        sr_core_proposal_refuse(core, proposal, SR_API_REQUEST_TOO_LARGE);
+        sr_core_proposal_reject(core, proposal, SR_API_REQUEST_TOO_LARGE);
         return;
     }
     uint64_t now_ns = core->env.now_ns(core->env.arg);
@@ -205,12 +205,12 @@ void sr_core_batch_drop(struct sr_core *core, struct sr_core_batch *batch)
     core->batches.spent = batch;
 }
 
-void sr_core_batch_refuse(struct sr_core *core, struct sr_core_batch *batch,
+void sr_core_batch_reject(struct sr_core *core, struct sr_core_batch *batch,
                           enum sr_api_error error)
 {
     for (struct sr_mail *mail = sr_core_list_pop(&batch->proposals); mail != NULL;
          mail = sr_core_list_pop(&batch->proposals)) {
-        sr_core_proposal_refuse(core, proposal_of(mail), error);
+        sr_core_proposal_reject(core, proposal_of(mail), error);
     }
 }
 
@@ -273,7 +273,7 @@ static void expire_waiting(struct sr_core *core)
     while (batches->own.head != NULL &&
            proposal_of(batches->own.head)->deadline_ms <= core->now_ms) {
         struct sr_proposal *proposal = proposal_of(sr_core_list_pop(&batches->own));
-        sr_core_proposal_refuse(core, proposal,
+        sr_core_proposal_reject(core, proposal,
                                 core->leader == 0 ? SR_API_NO_LEADER
                                 : core->log_full  ? SR_API_NO_SPACE
                                                   : SR_API_TOO_MANY_REQUESTS);
@@ -298,7 +298,7 @@ static void expire_batch(struct sr_core *core, struct sr_core_batch *batch)
          mail = sr_core_list_pop(&batch->proposals)) {
         struct sr_proposal *proposal = proposal_of(mail);
         if (proposal->deadline_ms <= core->now_ms) {
-            sr_core_proposal_refuse(core, proposal,
+            sr_core_proposal_reject(core, proposal,
                                     same_leader ? SR_API_TIMED_OUT : SR_API_TIMED_OUT_LEADER);
             continue;
         }
@@ -345,7 +345,7 @@ void sr_core_batches_close(struct sr_core *core)
     struct sr_core_batches *batches = &core->batches;
     for (struct sr_mail *mail = sr_core_list_pop(&batches->own); mail != NULL;
          mail = sr_core_list_pop(&batches->own)) {
-        sr_core_proposal_refuse(core, proposal_of(mail), SR_API_STOPPED);
+        sr_core_proposal_reject(core, proposal_of(mail), SR_API_STOPPED);
     }
     for (struct sr_mail *mail = sr_core_list_pop(&batches->forwarded); mail != NULL;
          mail = sr_core_list_pop(&batches->forwarded)) {
@@ -353,7 +353,7 @@ void sr_core_batches_close(struct sr_core *core)
     }
     while (batches->list != NULL) {
         struct sr_core_batch *batch = batches->list;
-        sr_core_batch_refuse(core, batch, SR_API_TIMED_OUT_LEADER);
+        sr_core_batch_reject(core, batch, SR_API_TIMED_OUT_LEADER);
         sr_core_batch_drop(core, batch);
     }
 }

@@ -122,7 +122,7 @@ void sr_core_forward_replied(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     if (reply->busy) {
-        sr_core_batch_refuse(core, batch, SR_API_TOO_MANY_REQUESTS);
+        sr_core_batch_reject(core, batch, SR_API_TOO_MANY_REQUESTS);
     } else {
         sr_core_list_prepend(&core->batches.own, &batch->proposals);
         core->batches.forward_not_before_ms = core->now_ms + RETRY_MS;
@@ -194,7 +194,7 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
     const Strongroom__Forward *forward = frame->envelope->forward;
     struct sr_core_batches *batches = &core->batches;
     if (!adds_up(forward, &frame->payload)) {
-        sr_count(&core->metrics->refused_messages, 1);
+        sr_count(&core->metrics->rejected_messages, 1);
         return;
     }
     struct sr_core_forwarded *forwarded = sr_zalloc(sizeof(*forwarded));
@@ -206,11 +206,11 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
                  forward->term == raft_current_term(&core->raft);
     bool busy = batches->forwarded_count >= SR_CORE_FORWARDED_MAX ||
                 batches->forwarded_bytes + frame->payload.size > sr_budget(SR_BUDGET_PROPOSALS);
-    bool refused = leads && !busy && !all_commands(core, forward, &frame->payload);
-    if (refused) {
-        sr_count(&core->metrics->refused_messages, 1);
+    bool rejected = leads && !busy && !all_commands(core, forward, &frame->payload);
+    if (rejected) {
+        sr_count(&core->metrics->rejected_messages, 1);
     }
-    if (!leads || busy || refused) { /* to a leader there is nothing to try again with */
+    if (!leads || busy || rejected) { /* to a leader there is nothing to try again with */
         sr_core_forward_reply(core, forwarded, NULL, leads);
         sr_core_forwarded_free(forwarded);
         return;

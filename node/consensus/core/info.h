@@ -40,7 +40,7 @@ struct sr_consensus_metrics {
     struct sr_counter
         followers_beyond_log; /* followers that needed a snapshot: the log was too short */
     struct sr_counter retention_given_up; /* log kept for one of them grew beyond its bounds */
-    struct sr_counter refused_messages;   /* of peers, which broke a rule of the protocol */
+    struct sr_counter rejected_messages;   /* of peers, which broke a rule of the protocol */
     struct sr_counter contradictions;     /* of committed entries, by a leader */
     struct sr_counter set_backs;          /* of this node: its log lacks what it once had */
     struct sr_counter rollback_timeouts;  /* of the rollback check */

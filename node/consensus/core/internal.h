@@ -153,10 +153,10 @@ void sr_core_batches_lost_leadership(struct sr_core *core);
 void sr_core_batches_expire(struct sr_core *core);
 void sr_core_batches_reap(struct sr_core *core);
 void sr_core_batches_close(struct sr_core *core);
-void sr_core_batch_refuse(struct sr_core *core, struct sr_core_batch *batch,
+void sr_core_batch_reject(struct sr_core *core, struct sr_core_batch *batch,
                           enum sr_api_error error);
 void sr_core_batch_drop(struct sr_core *core, struct sr_core_batch *batch);
-void sr_core_proposal_refuse(struct sr_core *core, struct sr_proposal *proposal,
+void sr_core_proposal_reject(struct sr_core *core, struct sr_proposal *proposal,
                              enum sr_api_error error);
 
 void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch);

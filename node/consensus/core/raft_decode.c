@@ -28,7 +28,7 @@ static void decode_vote(struct sr_core *core, struct sr_core_peer *peer,
 {
     if (message->term == 0 || message->candidate_id != peer->id ||
         (message->last_log_index == 0) != (message->last_log_term == 0)) {
-        sr_core_refuse_message(core, peer, "vote: term, candidate or last entry");
+        sr_core_reject_message(core, peer, "vote: term, candidate or last entry");
         return;
     }
     struct raft_message vote = {.type = RAFT_REQUEST_VOTE};
@@ -52,7 +52,7 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RequestVoteResult *message)
 {
     if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
-        sr_core_refuse_message(core, peer, "vote result: term or features");
+        sr_core_reject_message(core, peer, "vote result: term or features");
         return;
     }
     if (core->raft.state != RAFT_CANDIDATE && sr_core_guarded(core, SR_GUARD_VOTE_RESULT)) {
@@ -77,7 +77,7 @@ static void decode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__TimeoutNow *message)
 {
     if (message->term == 0 || (message->last_log_index == 0) != (message->last_log_term == 0)) {
-        sr_core_refuse_message(core, peer, "timeout now: term or last entry");
+        sr_core_reject_message(core, peer, "timeout now: term or last entry");
         return;
     }
     if (!sr_core_rollback_may_stand(core)) {
@@ -128,11 +128,11 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
     const Strongroom__Envelope *envelope = frame->envelope;
     uint64_t term = raft_current_term(&core->raft);
     if (term_of(envelope) > term && term_of(envelope) - term > SR_TERM_JUMP_MAX) {
-        sr_core_refuse_message(core, peer, "a term that no elections have come to");
+        sr_core_reject_message(core, peer, "a term that no elections have come to");
         return;
     }
     if (is_unheard(peer, envelope)) {
-        sr_count(&core->metrics->refused_messages, 1);
+        sr_count(&core->metrics->rejected_messages, 1);
         return;
     }
     switch (envelope->message_case) {
@@ -152,7 +152,7 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
         decode_timeout_now(core, peer, envelope->timeout_now);
         break;
     default:
-        sr_core_refuse_message(core, peer, "unknown message");
+        sr_core_reject_message(core, peer, "unknown message");
         break;
     }
 }

@@ -14,9 +14,9 @@
 /* A follower takes no more entries when its apply backlog is this many times its bounds. */
 #define BACKLOG_FACTOR 4
 
-void sr_core_refuse_message(struct sr_core *core, const struct sr_core_peer *peer, const char *why)
+void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer, const char *why)
 {
-    sr_count(&core->metrics->refused_messages, 1);
+    sr_count(&core->metrics->rejected_messages, 1);
     sr_log(SR_LOG_ERROR, "consensus", "message refused", "member=%016" PRIx64 " reason=\"%s\"",
            peer->id, why);
 }
@@ -188,7 +188,7 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
 {
     const char *why = check_append(core, message, payload);
     if (why != NULL) {
-        sr_core_refuse_message(core, peer, why);
+        sr_core_reject_message(core, peer, why);
         return;
     }
     if (core->rollback.is_waiting || contradiction(core, peer, message)) {
@@ -245,12 +245,12 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
 {
     uint64_t term = raft_current_term(&core->raft);
     if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
-        sr_core_refuse_message(core, peer, "result: term or features");
+        sr_core_reject_message(core, peer, "result: term or features");
         return;
     }
     if (message->term == term && message->rejected != 0 &&
         message->last_log_index >= message->rejected) {
-        sr_core_refuse_message(core, peer, "result: refused what it has");
+        sr_core_reject_message(core, peer, "result: refused what it has");
         return;
     }
     if (message->term == term && sr_core_leads(core)) {

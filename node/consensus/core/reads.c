@@ -152,7 +152,7 @@ void sr_core_reads_handle_request(struct sr_core *core, struct sr_core_peer *pee
 {
     uint64_t round = message->round;
     if (!sr_core_leads(core)) {
-        sr_core_reads_refuse(core, peer, round);
+        sr_core_reads_reject(core, peer, round);
         return;
     }
     if (peer->read_in_flight && peer->read_round == round) {
@@ -214,7 +214,7 @@ void sr_core_reads_term_changed(struct sr_core *core)
     sr_core_reads_abort_round(core);
     sr_core_list_prepend(&core->reads.waiting, &core->reads.ready);
     core->reads.ready_index = 0;
-    sr_core_reads_refuse_peers(core);
+    sr_core_reads_reject_peers(core);
     core->reads.retry_after_ms = 0;
 }
 

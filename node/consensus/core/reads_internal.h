@@ -18,11 +18,11 @@ void sr_core_reads_abort_round(struct sr_core *core);
 /* ---- reads_leader.c ---- */
 
 /* Refuse the question @round of @peer. */
-void sr_core_reads_refuse(struct sr_core *core, struct sr_core_peer *peer, uint64_t round);
+void sr_core_reads_reject(struct sr_core *core, struct sr_core_peer *peer, uint64_t round);
 /* Ask the voters that have not confirmed our term in this round, unless they are spared. */
 void sr_core_reads_probe(struct sr_core *core);
 /* Refuse all peers that wait for an index. */
-void sr_core_reads_refuse_peers(struct sr_core *core);
+void sr_core_reads_reject_peers(struct sr_core *core);
 /* One turn on the leader: begin a round if anybody waits, and finish one that is confirmed. */
 void sr_core_reads_lead(struct sr_core *core);
 

@@ -19,7 +19,7 @@ static void send_reply(struct sr_core *core, struct sr_core_peer *peer,
     sr_core_send(core, peer, &envelope, NULL, 0);
 }
 
-void sr_core_reads_refuse(struct sr_core *core, struct sr_core_peer *peer, uint64_t round)
+void sr_core_reads_reject(struct sr_core *core, struct sr_core_peer *peer, uint64_t round)
 {
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
     reply.round = round;
@@ -136,15 +136,15 @@ static bool is_majority(struct sr_core *core, const struct sr_core_peer *request
     return confirmed > voters / 2 || !sr_core_guarded(core, SR_GUARD_READ_ROUND);
 }
 
-void sr_core_reads_refuse_peers(struct sr_core *core)
+void sr_core_reads_reject_peers(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->read_in_flight) {
-            sr_core_reads_refuse(core, peer, peer->read_round);
+            sr_core_reads_reject(core, peer, peer->read_round);
         }
         if (peer->read_waiting) {
-            sr_core_reads_refuse(core, peer, peer->read_round_waiting);
+            sr_core_reads_reject(core, peer, peer->read_round_waiting);
         }
         peer->read_in_flight = false;
         peer->read_waiting = false;
@@ -182,7 +182,7 @@ void sr_core_reads_lead(struct sr_core *core)
     /* sr_core_leadership_notice ran before in this turn, so floor belongs to this term. */
     if (reads->is_in_flight && reads->term != raft_current_term(&core->raft)) {
         sr_core_reads_abort_round(core);
-        sr_core_reads_refuse_peers(core);
+        sr_core_reads_reject_peers(core);
     }
     respond_without_round(core);
     for (;;) {

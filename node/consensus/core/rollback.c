@@ -226,7 +226,7 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
     uint64_t term_max = raft_current_term(&core->raft) + SR_TERM_JUMP_MAX;
     if (report->term > term_max || report->stored_term > term_max ||
         report->last_term > report->term || report->n_voters > SR_CORE_VOTERS_MAX) {
-        sr_core_refuse_message(core, peer, "rollback check: term or voters");
+        sr_core_reject_message(core, peer, "rollback check: term or voters");
         return;
     }
     if (sender->run != report->run) {

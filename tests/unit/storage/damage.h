@@ -147,7 +147,7 @@ static void write_bytes(const uint8_t *bytes, size_t size)
 
 static bool is_failure(int rc)
 {
-    return rc == SR_CORRUPT || rc == SR_KEY || rc == SR_FORMAT || rc == SR_REFUSED;
+    return rc == SR_CORRUPT || rc == SR_KEY || rc == SR_FORMAT || rc == SR_REJECTED;
 }
 
 /* Read one key at one revision: the truth, or a failure (then false). */

@@ -79,7 +79,7 @@ static void resume(struct sr_call *call)
 }
 
 static const struct sr_call_operations operations = {.reply = reply,
-                                                     .refuse = refuse,
+                                                     .reject = refuse,
                                                      .read = read_large,
                                                      .gather = gather,
                                                      .send = send_message,

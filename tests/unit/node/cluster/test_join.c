@@ -231,7 +231,7 @@ static void a_node_that_has_joined_is_that_member(void **state)
     sr_config_free(config);
 
     config = make_config(fixture, "n5");
-    assert_int_equal(sr_join(config, &err), SR_REFUSED);
+    assert_int_equal(sr_join(config, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "has joined its cluster as member \"n3\""));
     sr_config_free(config);
 }

@@ -32,7 +32,7 @@ static void expect_refused(uint64_t count)
     static const struct inject_entry next = {2, RAFT_COMMAND};
     struct inject_append append = {2, 3, 2, 4, &next, 1};
     struct raft *raft = sr_core_raft(sim.nodes[0].core);
-    assert_int_equal(sr_counter_read(&sim.nodes[0].metrics.refused_messages), count);
+    assert_int_equal(sr_counter_read(&sim.nodes[0].metrics.rejected_messages), count);
     assert_int_equal(raft_current_term(raft), 2);
     assert_int_equal(raft_last_index(raft), 3);
     assert_false(sim.nodes[0].failed);

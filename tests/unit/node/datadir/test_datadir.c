@@ -148,7 +148,7 @@ static void it_is_used_by_one_node_at_a_time(void **state)
     struct sr_datadir dir;
     struct sr_err err = {0};
     assert_int_equal(sr_datadir_open(&fixture->config, &dir, &err), SR_OK);
-    refused(fixture, SR_REFUSED, "in use by another strongroomd");
+    refused(fixture, SR_REJECTED, "in use by another strongroomd");
     sr_datadir_close(&dir);
     open_and_close(fixture, false);
 }
@@ -158,10 +158,10 @@ static void it_belongs_to_one_cluster_and_member(void **state)
     struct fixture *fixture = *state;
     open_and_close(fixture, false);
     fixture->config.cluster.id = 78;
-    refused(fixture, SR_REFUSED, "belongs to another cluster");
+    refused(fixture, SR_REJECTED, "belongs to another cluster");
     fixture->config.cluster.id = 77;
     fixture->member.id = 12;
-    refused(fixture, SR_REFUSED, "belongs to another member");
+    refused(fixture, SR_REJECTED, "belongs to another member");
 }
 
 /* @lines with their checksum. */
@@ -239,7 +239,7 @@ static void a_cut_format_file_is_refused(void **state)
         struct sr_datadir dir;
         struct sr_err err = {0};
         int status = sr_datadir_open(&fixture->config, &dir, &err);
-        assert_true(status == SR_FORMAT || status == SR_CORRUPT || status == SR_REFUSED);
+        assert_true(status == SR_FORMAT || status == SR_CORRUPT || status == SR_REJECTED);
     }
 }
 

@@ -38,8 +38,8 @@ static void a_client_of_another_ca_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("other", "ca", NULL), "node-1");
-    expect_reason(&fixture.accepted[0], SR_REFUSED, "certificate of the other side");
-    expect_reason(&side, SR_REFUSED, "the other side refused");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "certificate of the other side");
+    expect_reason(&side, SR_REJECTED, "the other side refused");
     assert_false(fixture.accepted[0].is_open);
     fixture_close(&fixture);
 }
@@ -51,8 +51,8 @@ static void an_expired_certificate_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("expired", "ca", NULL), "node-1");
-    expect_reason(&fixture.accepted[0], SR_REFUSED, "expired");
-    expect_reason(&side, SR_REFUSED, "certificate expired");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "expired");
+    expect_reason(&side, SR_REJECTED, "certificate expired");
     fixture_close(&fixture);
 }
 
@@ -63,8 +63,8 @@ static void a_server_of_another_ca_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("node-2", "other-ca", NULL), "node-1");
-    expect_reason(&side, SR_REFUSED, "certificate of the other side");
-    expect_reason(&fixture.accepted[0], SR_REFUSED, "unknown ca");
+    expect_reason(&side, SR_REJECTED, "certificate of the other side");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "unknown ca");
     assert_false(side.is_open);
     fixture_close(&fixture);
 }
@@ -76,8 +76,8 @@ static void a_server_of_another_name_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("node-2", "ca", NULL), "node-3");
-    expect_reason(&side, SR_REFUSED, "does not carry the name node-3");
-    expect_reason(&fixture.accepted[0], SR_REFUSED, "the other side refused");
+    expect_reason(&side, SR_REJECTED, "does not carry the name node-3");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "the other side refused");
     assert_false(side.is_open);
     fixture_close(&fixture);
 }
@@ -90,13 +90,13 @@ static void protocols_must_agree(void **state)
     struct side none = {0};
     fixture_open(&fixture, "h2", false);
     run_refused(&fixture, &wrong, fixture_client_tls("node-2", "ca", "http/1.1"), "node-1");
-    expect_reason(&wrong, SR_REFUSED, "no application protocol");
-    expect_reason(&fixture.accepted[0], SR_REFUSED, "TLS");
+    expect_reason(&wrong, SR_REJECTED, "no application protocol");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "TLS");
     struct sr_tls *tls = fixture_client_tls("node-2", "ca", NULL);
     side_connect(&fixture, &none, tls, "node-1");
     sr_tls_free(tls);
     fixture_run(&fixture, side_is_closed, &none);
-    expect_reason(&none, SR_REFUSED, "no application protocol");
+    expect_reason(&none, SR_REJECTED, "no application protocol");
     fixture_close(&fixture);
 }
 
@@ -108,7 +108,7 @@ static void a_server_without_the_protocol_is_refused(void **state)
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
     run_refused(&fixture, &side, fixture_client_tls("node-2", "ca", "h2"), "node-1");
-    expect_reason(&side, SR_REFUSED, "does not speak h2");
+    expect_reason(&side, SR_REJECTED, "does not speak h2");
     fixture_close(&fixture);
 }
 
@@ -165,10 +165,10 @@ static void what_is_not_tls_is_refused(void **state)
     static const char noise[] = "\x9d\x01\xfe\xff\x00 not TLS at all, not in the least \x80\x81";
     static const char half[] = "\x16\x03\x01\x02\x00\x01\x00";
     static const char bad[] = "\x16\x03\x01\x00\x04\x01\xff\xff\xff";
-    say(http, sizeof(http) - 1, false, SR_REFUSED, "http request");
-    say(h2c, sizeof(h2c) - 1, false, SR_REFUSED, "TLS: ");
-    say(noise, sizeof(noise) - 1, false, SR_REFUSED, "TLS: ");
-    say(bad, sizeof(bad) - 1, false, SR_REFUSED, "TLS: ");
+    say(http, sizeof(http) - 1, false, SR_REJECTED, "http request");
+    say(h2c, sizeof(h2c) - 1, false, SR_REJECTED, "TLS: ");
+    say(noise, sizeof(noise) - 1, false, SR_REJECTED, "TLS: ");
+    say(bad, sizeof(bad) - 1, false, SR_REJECTED, "TLS: ");
     say(half, sizeof(half) - 1, true, SR_NETWORK, "hung up during the TLS handshake");
     say("", 0, true, SR_NETWORK, "hung up during the TLS handshake");
 }
@@ -321,7 +321,7 @@ static void tls_1_2_is_refused(void **state)
     struct stranger stranger = {.version = TLS1_2_VERSION, .stem = "client"};
     fixture_open(&fixture, NULL, false);
     run_stranger(&fixture, &stranger);
-    expect_reason(&fixture.accepted[0], SR_REFUSED, "protocol");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "protocol");
     assert_false(stranger.is_greeted);
     fixture_close(&fixture);
 }
@@ -333,7 +333,7 @@ static void a_client_without_a_certificate_is_refused(void **state)
     struct stranger stranger = {.version = TLS1_3_VERSION};
     fixture_open(&fixture, NULL, false);
     run_stranger(&fixture, &stranger);
-    expect_reason(&fixture.accepted[0], SR_REFUSED, "did not return a certificate");
+    expect_reason(&fixture.accepted[0], SR_REJECTED, "did not return a certificate");
     assert_false(fixture.accepted[0].is_open);
     assert_false(stranger.is_greeted);
     fixture_close(&fixture);

@@ -248,7 +248,7 @@ static void who_joins_needs_only_a_certificate(void **state)
     struct client stranger = {.options = client.options};
     stranger.options.tls = files_of(&other, "other");
     run_clients(&server, &stranger, 1);
-    assert_int_equal(stranger.status, SR_REFUSED);
+    assert_int_equal(stranger.status, SR_REJECTED);
     assert_non_null(strstr(stranger.err.text, "the other side refused"));
     server_close(&server);
 }
@@ -274,23 +274,23 @@ static void the_reason_of_a_refusal_is_told(void **state)
     struct sr_bulk_options good = to_first(&server, files);
     struct sr_bulk_options bad = good;
     bad.cluster_id++;
-    refused(&server, bad, SR_REFUSED, "here it is 00000000000000c1");
+    refused(&server, bad, SR_REJECTED, "here it is 00000000000000c1");
     bad = good;
     bad.self = ID_OF(2);
-    refused(&server, bad, SR_REFUSED, "certificate does not name");
+    refused(&server, bad, SR_REJECTED, "certificate does not name");
     bad = good;
     bad.target_name = "node-3";
-    refused(&server, bad, SR_REFUSED, "does not carry the name node-3");
+    refused(&server, bad, SR_REJECTED, "does not carry the name node-3");
     bad = good;
     bad.purpose = (Strongroom__Hello__Purpose)9;
-    refused(&server, bad, SR_REFUSED, "purpose 9");
+    refused(&server, bad, SR_REJECTED, "purpose 9");
     bad = good;
     bad.address = server.cluster.addresses[2]; /* nobody */
     refused(&server, bad, SR_NETWORK, "refused");
     struct files expired;
     bad = good;
     bad.tls = files_of(&expired, "expired");
-    refused(&server, bad, SR_REFUSED, "certificate expired");
+    refused(&server, bad, SR_REJECTED, "certificate expired");
 
     const uint64_t removed[] = {ID_OF(1)};
     sr_peers_set_members(server.peers, server.cluster.members, 1,

@@ -59,7 +59,7 @@ static void frames_reach_whom_they_are_for(void **state)
         for (size_t j = 0; j < MEMBERS; j++) {
             assert_int_equal(cluster.nodes[i].ups[j], i != j);
             assert_int_equal(sr_gauge_read(&cluster_metrics(&cluster, i, j)->up), i != j);
-            assert_int_equal(sr_counter_read(&cluster_metrics(&cluster, i, j)->refused_links), 0);
+            assert_int_equal(sr_counter_read(&cluster_metrics(&cluster, i, j)->rejected_links), 0);
         }
     }
     /* To nobody: not ourselves, not a stranger. */

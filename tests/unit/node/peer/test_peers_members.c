@@ -47,7 +47,7 @@ static bool is_refused(void *arg)
 {
     struct wait *wait = arg;
     const struct sr_peer_metrics *metrics = cluster_metrics(wait->cluster, wait->at, wait->from);
-    return sr_counter_read(&metrics->refused_links) >= wait->count;
+    return sr_counter_read(&metrics->rejected_links) >= wait->count;
 }
 
 static void set_members(struct cluster *cluster, size_t of, size_t count)

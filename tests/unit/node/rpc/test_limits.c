@@ -316,7 +316,7 @@ static void connection_limit(void **state)
     check_alive(&clients[1]);
     assert_false(test_client_connect(&clients[2], server.port, server.dir));
     test_client_close(&clients[2]);
-    assert_int_equal(sr_counter_read(&sr_rpc_metrics(server.rpc)->refused), 1);
+    assert_int_equal(sr_counter_read(&sr_rpc_metrics(server.rpc)->rejected), 1);
 
     test_client_close(&clients[0]);
     test_wait_until(sr_gauge_read(&sr_rpc_metrics(server.rpc)->connections) == 1);
@@ -363,7 +363,7 @@ static void no_descriptors(void **state)
     for (unsigned i = 0; i < 3; i++) {
         close(sockets[i]);
     }
-    assert_int_equal(sr_counter_read(&sr_rpc_metrics(fixture->server.rpc)->refused), 3);
+    assert_int_equal(sr_counter_read(&sr_rpc_metrics(fixture->server.rpc)->rejected), 3);
     test_client_close(&fixture->client);
     open_client(fixture, 0);
     check_alive(&fixture->client);

@@ -322,10 +322,10 @@ static void a_foreign_one_is_refused(void **state)
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     struct sr_err err = {0};
     struct sr_manifest_expect expect = {.cluster_id = CLUSTER + 1};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "foreign: it is of cluster 1234abcd00000001, not of 1234abcd00000002");
     expect = (struct sr_manifest_expect){.target = "here"};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "foreign: it was made for target elsewhere, not for here");
     sr_buf_close(&file.bytes);
 
@@ -333,11 +333,11 @@ static void a_foreign_one_is_refused(void **state)
     fill(&draft, 4, NULL);
     file = signed_by(world.stranger, &draft);
     expect = (struct sr_manifest_expect){.public_key = world.secret->public_key};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "foreign: it is signed by SHA256:");
     sr_fingerprint(world.secret->public_key, fingerprint);
     expect = (struct sr_manifest_expect){.fingerprint = fingerprint};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "foreign: it is signed by SHA256:");
     sr_fingerprint(world.stranger->public_key, fingerprint);
     good(open_file(&file, &expect, &err), &err);
@@ -351,13 +351,13 @@ static void a_swapped_one_is_refused(void **state)
     struct file other = full_of(5, &file);
     struct sr_err err = {0};
     struct sr_manifest_expect expect = {.name = "1234abcd00000001/snapshots/0000000003-40.srm"};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "swapped: it is 1234abcd00000001/snapshots/0000000004-40.srm, put in the");
     expect.name = "1234abcd00000001/changes/0000000004-40.srm";
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "swapped: ");
     expect = (struct sr_manifest_expect){.sha256 = other.sha256};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "swapped: it is another one of sequence 4 than the one that is known");
     sr_buf_close(&file.bytes);
     sr_buf_close(&other.bytes);
@@ -369,13 +369,13 @@ static void a_stale_one_is_refused(void **state)
     struct file file = full_of(4, NULL);
     struct sr_err err = {0};
     struct sr_manifest_expect expect = {.name = "1234abcd00000001/snapshots/0000000009-90.srm"};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "stale: it is the older 1234abcd00000001/snapshots/0000000004-40.srm, put in");
     expect = (struct sr_manifest_expect){.sequence_min = 5};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "stale: its sequence is 4, and 5 is known to exist");
     expect = (struct sr_manifest_expect){.revision_min = 41};
-    assert_int_equal(open_file(&file, &expect, &err), SR_REFUSED);
+    assert_int_equal(open_file(&file, &expect, &err), SR_REJECTED);
     assert_text(err, "stale: it ends at revision 40, and 41 is known to have been shipped");
     sr_buf_close(&file.bytes);
 }
@@ -517,25 +517,25 @@ static void an_archive_must_be_its_own(void **state)
     struct sr_err err = {0};
     good(sr_manifest_check_info(manifest, &info, &err), &err);
     info.header.id[3] ^= 1;
-    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REJECTED);
     assert_text(err, "swapped: 1234abcd00000001/snapshots/0000000007-70.sra is not the archive of "
                      "its manifest: it has another id");
     info = world.info;
     info.header.cluster_id++;
-    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REJECTED);
     info = world.info;
     info.header.kind = SR_ARCHIVE_INCREMENTAL;
-    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REJECTED);
     info = world.info;
     info.header.index++;
-    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_check_header(manifest, &info.header, &err), SR_REJECTED);
     info = world.info;
     info.keyed_content[0] ^= 1;
-    assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);
     assert_text(err, "it has another content");
     info = world.info;
     info.keyed_state[31] ^= 1;
-    assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);
     assert_text(err, "it has another state hash");
 
     uint8_t sha256[32];
@@ -729,7 +729,7 @@ static void a_chain_of_others_is_refused(void **state)
     /* Two of one sequence. */
     struct file twice = changes_of(6, &shelf.files[4], 1);
     shelf.list[shelf.count++] = opened(&twice);
-    assert_int_equal(sr_manifest_chain_check(shelf.list, shelf.count, &chain, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_chain_check(shelf.list, shelf.count, &chain, &err), SR_REJECTED);
     assert_text(err, "swapped: there are two manifests of sequence 6");
     shelf_put_back(&shelf);
     sr_buf_close(&twice.bytes);
@@ -737,7 +737,7 @@ static void a_chain_of_others_is_refused(void **state)
     shelf_open(&shelf, 1u << 2);
     struct file full = full_of(3, NULL);
     shelf.list[shelf.count++] = opened(&full);
-    assert_int_equal(sr_manifest_chain_check(shelf.list, shelf.count, &chain, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_chain_check(shelf.list, shelf.count, &chain, &err), SR_REJECTED);
     assert_text(err, "foreign: ");
     shelf_put_back(&shelf);
     sr_buf_close(&full.bytes);
@@ -919,11 +919,11 @@ static void a_proof_is_of_who_may_prove(void **state)
     strongroom__proof__free_unpacked(read, NULL);
     assert_int_equal(
         sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 1, &read, &err),
-        SR_REFUSED);
+        SR_REJECTED);
     assert_text(err, "foreign: it is signed by SHA256:");
     assert_int_equal(
         sr_test_result_open(bytes, CLUSTER + 1, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
-        SR_REFUSED);
+        SR_REJECTED);
     assert_text(err, "foreign: it is of cluster");
     for (size_t bit = 0; bit < file.size * 8; bit++) {
         file.data[bit / 8] ^= (uint8_t)(1u << bit % 8);

@@ -170,7 +170,7 @@ static void test_several_clusters(void **state)
     assert_int_equal(plan->full_count, 2);
     sr_plan_free(plan);
     wish.cluster_id = 0xaa;
-    shipped_refused(world, &wish, SR_REFUSED, "foreign: it is of cluster 00000000000000c1");
+    shipped_refused(world, &wish, SR_REJECTED, "foreign: it is of cluster 00000000000000c1");
     world_close(world);
 }
 
@@ -185,15 +185,15 @@ static void test_who_has_signed(void **state)
     sr_plan_free(shipped_plan_ok(world, &wish));
     sr_fingerprint(other, fingerprint);
     wish.signed_by = fingerprint;
-    shipped_refused(world, &wish, SR_REFUSED, "foreign: ");
+    shipped_refused(world, &wish, SR_REJECTED, "foreign: ");
     wish = (struct sr_restore_options){.public_key = other};
-    shipped_refused(world, &wish, SR_REFUSED, "foreign: ");
+    shipped_refused(world, &wish, SR_REJECTED, "foreign: ");
     wish = (struct sr_restore_options){.target = "near"};
-    shipped_refused(world, &wish, SR_REFUSED, "foreign: it was made for target far");
+    shipped_refused(world, &wish, SR_REJECTED, "foreign: it was made for target far");
     wish = (struct sr_restore_options){.revision_min = all->revision};
     sr_plan_free(shipped_plan_ok(world, &wish));
     wish.revision_min++;
-    shipped_refused(world, &wish, SR_REFUSED, "stale: all that is there ends at revision");
+    shipped_refused(world, &wish, SR_REJECTED, "stale: all that is there ends at revision");
     sr_plan_free(all);
     world_close(world);
 }
@@ -212,7 +212,7 @@ static void test_a_forged_manifest(void **state)
     fixture_ok(sr_manifest_sign(all->full[1]->said, seed, &file, sha256, &err), &err);
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, name);
     shipped_write(world, name, file.data, file.size);
-    shipped_refused(world, &anything, SR_REFUSED, "foreign: ");
+    shipped_refused(world, &anything, SR_REJECTED, "foreign: ");
     sr_buf_clear(&file);
     fixture_ok(sr_manifest_sign(sr_plan_last(all)->said, seed, &file, sha256, &err), &err);
     struct sr_buf good = {0};
@@ -222,7 +222,7 @@ static void test_a_forged_manifest(void **state)
     sr_plan_free(shipped_plan_ok(world, &anything));
     shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -1, name);
     shipped_write(world, name, file.data, file.size);
-    shipped_refused(world, &anything, SR_REFUSED, "foreign: ");
+    shipped_refused(world, &anything, SR_REJECTED, "foreign: ");
     sr_buf_close(&file);
     sr_buf_close(&good);
     sr_plan_free(all);
@@ -246,7 +246,7 @@ static void test_every_flip_of_a_manifest_is_refused(void **state)
             file.data[i] ^= (uint8_t)(1U << (i % 8));
             shipped_write(world, name, file.data, file.size);
             int status = shipped_plan(world, &anything, &plan, &err);
-            if (status != SR_CORRUPT && status != SR_REFUSED && status != SR_FORMAT) {
+            if (status != SR_CORRUPT && status != SR_REJECTED && status != SR_FORMAT) {
                 fail_msg("a flip at %zu of %s: %s", i, name, sr_status_text(status));
             }
             sr_plan_free(plan);
@@ -274,10 +274,10 @@ static void test_another_one_in_its_place(void **state)
     struct sr_buf old = shipped_read(world, first);
     struct sr_buf young = shipped_read(world, second);
     shipped_write(world, first, young.data, young.size);
-    shipped_refused(world, &anything, SR_REFUSED, "swapped: ");
+    shipped_refused(world, &anything, SR_REJECTED, "swapped: ");
     shipped_write(world, first, old.data, old.size);
     shipped_write(world, second, old.data, old.size);
-    shipped_refused(world, &anything, SR_REFUSED, "stale: ");
+    shipped_refused(world, &anything, SR_REJECTED, "stale: ");
     sr_buf_close(&old);
     sr_buf_close(&young);
     world_close(world);
@@ -466,7 +466,7 @@ static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **sta
     int64_t base = until_of(sr_plan_base(plan));
     sr_plan_free(plan);
     struct sr_restore_options wish = {.revision = base - 1};
-    assert_int_equal(plan_of(&place, &wish, &plan, &err), SR_REFUSED);
+    assert_int_equal(plan_of(&place, &wish, &plan, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "InvalidObjectState"));
     sr_plan_free(plan);
     /* The newest: the one before, and changes, make up for it. */
@@ -477,7 +477,7 @@ static void test_a_manifest_in_cold_storage_hinders_only_who_needs_it(void **sta
     sr_plan_free(plan);
     shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -2, second);
     memory_get_object(&place, second)->unreadable = true;
-    assert_int_equal(plan_of(&place, &anything, &plan, &err), SR_REFUSED);
+    assert_int_equal(plan_of(&place, &anything, &plan, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, second));
     sr_plan_free(plan);
     memory_clear(&place);
@@ -574,7 +574,7 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 9, until_of(oldest), SR_OBJECT_MANIFEST,
                    theirs);
     shipped_write(world, theirs, file.data, file.size);
-    shipped_refused(world, &anything, SR_REFUSED, "--signed-by says which one is meant");
+    shipped_refused(world, &anything, SR_REJECTED, "--signed-by says which one is meant");
     struct sr_restore_options wish = {.signed_by = all->fingerprint};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     assert_int_equal(plan->full_count, 2);

@@ -160,7 +160,7 @@ static void a_manifest_is_of_one_archive_only(void **state)
     assert_memory_not_equal(info.keyed_state, manifest->said->state_hash.data, 32);
     assert_null(memmem(one.manifest.data, one.manifest.size, info.content, 32));
     assert_null(memmem(one.manifest.data, one.manifest.size, info.state_hash, 32));
-    assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REFUSED);
+    assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "swapped: "));
     sr_manifest_free(manifest);
     shipped_close(&one);

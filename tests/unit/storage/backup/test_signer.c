@@ -342,7 +342,7 @@ static void test_another_successor(void **state)
     fixture_ok(sr_ed25519_public(own, key, &err), &err);
     fixture_ok(sr_rotation_chain_sign(old, key, said->former_keys[0]->signature.data, &err), &err);
     forge(world, said, 55, 99, all->revision + 1000);
-    shipped_refused(world, &anything, SR_REFUSED, "--signed-by says which one is meant");
+    shipped_refused(world, &anything, SR_REJECTED, "--signed-by says which one is meant");
     expect_all(world, all->fingerprint);
     sr_plan_free(all);
     world_close(world);

@@ -174,7 +174,7 @@ static void test_another_archive_in_its_place(void **state)
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->steps[1], one, &err), &err);
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->steps[2], two, &err), &err);
     copy(two, one);
-    check_refused(&staging, SR_REFUSED, "swapped: ");
+    check_refused(&staging, SR_REJECTED, "swapped: ");
     staging_close(&staging);
 
     staging_open(&staging, world, &first);
@@ -182,7 +182,7 @@ static void test_another_archive_in_its_place(void **state)
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->full[1], two, &err), &err);
     fixture_ok(sr_fetch_path(&staging.fetch, staging.plan->full[0], one, &err), &err);
     copy(two, one);
-    check_refused(&staging, SR_REFUSED, "swapped: ");
+    check_refused(&staging, SR_REJECTED, "swapped: ");
     staging_close(&staging);
     world_close(world);
 }
@@ -213,7 +213,7 @@ static void test_an_archive_that_is_harmed(void **state)
         (void)close(fd);
         struct sr_stage_result result;
         int status = sr_stage_run(&staging.stage, &result, &err);
-        assert_true(status == SR_CORRUPT || status == SR_REFUSED || status == SR_FORMAT ||
+        assert_true(status == SR_CORRUPT || status == SR_REJECTED || status == SR_FORMAT ||
                     status == SR_KEY);
         staging_close(&staging);
     }

@@ -272,7 +272,7 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     sr_store_keep_after(source->store, INT64_MAX);
     (void)apply(source, put_text("one", "more"));
     fixture_settle(source);
-    assert_int_equal(archive_incremental_fail(source, since, &err), SR_REFUSED);
+    assert_int_equal(archive_incremental_fail(source, since, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "a compaction to revision 6 has removed some of it"));
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
     struct sr_archive_info info;
@@ -495,7 +495,7 @@ static void refused(struct sr_staged *staged, const struct sr_buf *archive, cons
 {
     struct sr_err err = {0};
 
-    assert_int_equal(archive_stage(staged, archive, &err), SR_REFUSED);
+    assert_int_equal(archive_stage(staged, archive, &err), SR_REJECTED);
     assert_string_equal(err.text, text);
 }
 
@@ -727,7 +727,7 @@ static void revisions_do_not_run_out(void **state)
     struct sr_staged_options options = archive_staged_options(&target);
     options.revision_bump = 1000;
     struct sr_staged *staged = archive_staged(&options);
-    assert_int_equal(sr_staged_begin(staged, &header, &err), SR_REFUSED);
+    assert_int_equal(sr_staged_begin(staged, &header, &err), SR_REJECTED);
     assert_string_equal(err.text, "stage an archive: after revision 9223372036854774807 there are "
                                   "not 1000 more");
     header.revision--;

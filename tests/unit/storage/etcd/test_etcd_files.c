@@ -155,7 +155,7 @@ static void a_file_without_digest_has_to_be_wanted(void **state)
     struct file file = export_store(&here);
     assert_int_equal(ftruncate(file.fd, (off_t)file.bytes - 32), 0);
     fixture_init(&there);
-    assert_int_equal(import_file(&file, &there, &result, &err), SR_REFUSED);
+    assert_int_equal(import_file(&file, &there, &result, &err), SR_REJECTED);
     struct sr_import import = {
         .fd = file.fd, .without_digest = true, .staged = archive_staged_options(&there)};
     fixture_ok(sr_import_run(&import, &result, &err), &err);

@@ -161,8 +161,8 @@ static void a_keyring_opens_for_its_owner_only(void **state)
     assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err), SR_NOT_FOUND);
     assert_int_equal(sr_keyring_create(path, kek, CLUSTER, MEMBER, &err), SR_OK);
     assert_int_equal(sr_keyring_open(path, other, CLUSTER, MEMBER, &keyring, &err), SR_KEY);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER + 1, MEMBER, &keyring, &err), SR_REFUSED);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER + 1, &keyring, &err), SR_REFUSED);
+    assert_int_equal(sr_keyring_open(path, kek, CLUSTER + 1, MEMBER, &keyring, &err), SR_REJECTED);
+    assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER + 1, &keyring, &err), SR_REJECTED);
     assert_null(keyring);
 }
 
@@ -183,7 +183,7 @@ static void an_altered_keyring_does_not_open(void **state)
         file[i] ^= 0x10;
         put_file(file, (size_t)size, 0600);
         int status = sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err);
-        assert_true(status == SR_KEY || status == SR_FORMAT || status == SR_REFUSED ||
+        assert_true(status == SR_KEY || status == SR_FORMAT || status == SR_REJECTED ||
                     status == SR_CORRUPT);
         assert_null(keyring);
         file[i] ^= 0x10;

@@ -269,10 +269,10 @@ static void refuses_what_is_not_its_own(void **state)
     sr_store_close(fixture.store);
     fixture.store = NULL;
     options.cluster_id++;
-    assert_int_equal(try_open(&options), SR_REFUSED);
+    assert_int_equal(try_open(&options), SR_REJECTED);
     options = fixture.options;
     options.member_id++;
-    assert_int_equal(try_open(&options), SR_REFUSED);
+    assert_int_equal(try_open(&options), SR_REJECTED);
     /* The right names, but another keyring. */
     fixture_path(&fixture, "keyring2", path);
     fixture_ok(sr_keyring_create(path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER, &err), &err);

@@ -399,7 +399,7 @@ static void one_process_at_a_time(void **state)
     struct sr_raftlog_state found;
     struct sr_raftlog *log = open_log(SEGMENT_BYTES, &found);
     struct sr_raftlog *second = NULL;
-    assert_int_equal(fx_open(&fx_disk_fast, SEGMENT_BYTES, &second, &found, &err), SR_REFUSED);
+    assert_int_equal(fx_open(&fx_disk_fast, SEGMENT_BYTES, &second, &found, &err), SR_REJECTED);
     assert_null(second);
     sr_raftlog_close(log);
 }

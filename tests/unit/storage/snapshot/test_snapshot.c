@@ -339,8 +339,8 @@ static void a_reader_does_not_pin_for_ever(void **state)
     source->store->pins->since_ns -= ((uint64_t)SR_SNAPSHOT_PIN_MS_MAX + 1) * 1000000u;
     (void)apply(source, compact(sr_store_revision(source->store)));
     fixture_settle(source);
-    assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REFUSED);
-    assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REFUSED);
+    assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
+    assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
     sr_snapshot_reader_close(reader);
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
     struct stream *stream = stream_of(source);
@@ -603,7 +603,7 @@ static void a_snapshot_of_another_cluster_is_refused(void **state)
                                                  .cluster_id = FIXTURE_CLUSTER + 1,
                                                  .member_id = FIXTURE_MEMBER};
     fixture_ok(sr_snapshot_writer_open(&options, &writer, &err), &err);
-    assert_int_equal(sr_snapshot_writer_put(writer, &stream->chunks[0], &err), SR_REFUSED);
+    assert_int_equal(sr_snapshot_writer_put(writer, &stream->chunks[0], &err), SR_REJECTED);
     sr_snapshot_writer_close(writer);
     fixture_close(&target);
     stream_free(stream);

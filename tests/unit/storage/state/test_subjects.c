@@ -117,7 +117,7 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
     fixture_flush(fixture); /* destroys a key of that point */
     fixture_ok(sr_snapshot_reader_seek(reader, &(struct sr_snapshot_position){0}, &err), &err);
     fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
-    assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REFUSED);
+    assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
     sr_snapshot_reader_close(reader);
     fixture->options.dir = dir;
     fixture_reopen(fixture);

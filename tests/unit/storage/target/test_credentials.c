@@ -153,7 +153,7 @@ static void test_file(void **state)
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_OK);
     assert_got("a", "b", "");
     assert_int_equal(chmod(path, 0604), 0);
-    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REFUSED);
+    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "mode 0604 lets others at it"));
     unlink(path);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_NOT_FOUND);
@@ -171,14 +171,14 @@ static void test_command(void **state)
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_OK);
     assert_got("x", "y", "");
     source.command = "exit 7";
-    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REFUSED);
+    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "exit code 7"));
     source.command = "kill -9 $$";
-    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REFUSED);
+    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "signal 9"));
     (void)signal(SIGPIPE, SIG_IGN); /* as a node does */
     source.command = "kill -PIPE $$";
-    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REFUSED);
+    assert_int_equal(sr_credentials_load(&source, got, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "signal 13"));
     source.command = "cat /dev/zero";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_LIMIT);

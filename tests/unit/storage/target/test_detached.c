@@ -49,7 +49,7 @@ static int place_probe(struct sr_target *target, struct sr_err *err)
 {
     (void)target;
     (void)hang();
-    return sr_err_set(err, SR_REFUSED, "not today");
+    return sr_err_set(err, SR_REJECTED, "not today");
 }
 
 static int place_put_begin(struct sr_target *target, const char *name,
@@ -181,7 +181,7 @@ static void test_it_does_what_the_other_does(void **state)
     size_t size = 0;
     uint64_t next = 0;
     (void)state;
-    assert_int_equal(sr_target_probe(target, false, &err), SR_REFUSED);
+    assert_int_equal(sr_target_probe(target, false, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "not today"));
     assert_int_equal(sr_target_put_bytes(target, "a", "bytes", 5, NULL, &err), SR_OK);
     assert_int_equal(sr_target_get_bytes(target, "a", 100, &data, &size, &err), SR_OK);

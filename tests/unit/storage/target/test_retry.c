@@ -31,8 +31,8 @@ static void test_answers(void **state)
         {400, "SomethingNew", SR_FORMAT, false},
         {403, "QuotaExceeded", SR_NO_SPACE, false},
         {507, "", SR_NO_SPACE, false},
-        {403, "RequestTimeTooSkewed", SR_REFUSED, false},
-        {301, "", SR_REFUSED, false},
+        {403, "RequestTimeTooSkewed", SR_REJECTED, false},
+        {301, "", SR_REJECTED, false},
         {404, "NoSuchKey", SR_NOT_FOUND, false},
         {404, "", SR_NOT_FOUND, false},
         {409, "OperationAborted", SR_AGAIN, true},
@@ -57,7 +57,7 @@ static void test_answers_about_credentials(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
         struct sr_verdict verdict = sr_retry_response(403, codes[i]);
-        assert_int_equal(verdict.status, SR_REFUSED);
+        assert_int_equal(verdict.status, SR_REJECTED);
         assert_true(verdict.retry && verdict.credentials);
     }
 }
@@ -74,7 +74,7 @@ static void test_transport(void **state)
         assert_true(sr_retry_transport(passing[i]).retry);
     }
     assert_int_equal(sr_retry_transport(CURLE_OPERATION_TIMEDOUT).status, SR_TIMEOUT);
-    assert_int_equal(sr_retry_transport(CURLE_PEER_FAILED_VERIFICATION).status, SR_REFUSED);
+    assert_int_equal(sr_retry_transport(CURLE_PEER_FAILED_VERIFICATION).status, SR_REJECTED);
     assert_false(sr_retry_transport(CURLE_PEER_FAILED_VERIFICATION).retry);
     assert_false(sr_retry_transport(CURLE_SSL_CACERT_BADFILE).retry);
 }

@@ -242,10 +242,10 @@ static void test_symbolic_links_lead_nowhere(void **state)
     assert_int_equal(mkdir(elsewhere, 0700), 0);
     assert_int_equal(mkdir(file, 0700), 0); /* a directory: rmdir below tells that nothing came */
     assert_int_equal(symlink(elsewhere, link), 0);
-    assert_int_equal(put("a/b", "x", false), SR_REFUSED);
+    assert_int_equal(put("a/b", "x", false), SR_REJECTED);
     assert_non_null(strstr(err.text, "a is a symbolic link"));
-    assert_int_equal(sr_target_remove(target, "a/b", &err), SR_REFUSED);
-    assert_int_equal(sr_target_get_bytes(target, "a/b", 10, &data, &size, &err), SR_REFUSED);
+    assert_int_equal(sr_target_remove(target, "a/b", &err), SR_REJECTED);
+    assert_int_equal(sr_target_get_bytes(target, "a/b", 10, &data, &size, &err), SR_REJECTED);
     assert_int_equal(rmdir(file), 0);
     assert_int_equal(rmdir(elsewhere), 0);
 }
@@ -349,13 +349,13 @@ static void test_refusals(void **state)
     REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://");
     REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://u:p@host");
     REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://host/path");
-    REFUSED(SR_REFUSED, "without TLS", .url = "s3://bucket", .endpoint = "http://10.0.0.1:80");
-    REFUSED(SR_REFUSED, "without TLS", .url = "s3://bucket", .endpoint = "http://localhost.x.org");
-    REFUSED(SR_REFUSED, "without TLS", .url = "s3://bucket",
+    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://10.0.0.1:80");
+    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://localhost.x.org");
+    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket",
             .endpoint = "http://127.0.0.1.backup.example");
-    REFUSED(SR_REFUSED, "without TLS", .url = "s3://bucket", .endpoint = "http://127.example:80");
-    REFUSED(SR_REFUSED, "without TLS", .url = "s3://bucket", .endpoint = "http://[::1].example");
-    REFUSED(SR_REFUSED, "through a proxy", .url = "s3://bucket", .endpoint = "http://127.0.0.1",
+    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://127.example:80");
+    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://[::1].example");
+    REFUSED(SR_REJECTED, "through a proxy", .url = "s3://bucket", .endpoint = "http://127.0.0.1",
             .proxy = "http://proxy.example:3128");
     REFUSED(SR_INVALID, "with a dot", .url = "s3://a.bucket", .virtual_host = true);
     REFUSED(SR_INVALID, "acl", .url = "s3://bucket", .acl = "public-read");
@@ -418,11 +418,11 @@ static void test_residency(void **state)
     static const char *const allowed[] = {"eu-west-1", "eu-central-1"};
     struct sr_target *good = NULL;
     (void)state;
-    REFUSED(SR_REFUSED, "us-east-1", .url = "s3://bucket", .region = "us-east-1",
+    REFUSED(SR_REJECTED, "us-east-1", .url = "s3://bucket", .region = "us-east-1",
             .allowed_regions = allowed, .allowed_regions_count = 2);
-    REFUSED(SR_REFUSED, "not the region", .url = "s3://bucket", .allowed_regions = allowed,
+    REFUSED(SR_REJECTED, "not the region", .url = "s3://bucket", .allowed_regions = allowed,
             .allowed_regions_count = 2);
-    REFUSED(SR_REFUSED, "not the region", .url = "file:///tmp", .allowed_regions = allowed,
+    REFUSED(SR_REJECTED, "not the region", .url = "file:///tmp", .allowed_regions = allowed,
             .allowed_regions_count = 2);
     const struct sr_target_config config = {.url = "s3://bucket/a/b/",
                                             .region = "eu-central-1",
