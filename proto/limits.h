@@ -78,7 +78,7 @@
 /* Leases at a time. Each takes about 100 bytes of memory. Beyond, no more are granted. */
 #define SR_LEASES_MAX (1 << 20)
 /* Leases that the leader ends in one tick. The others follow in the next ones. */
-#define SR_LEASES_ENDED_MAX 1000
+#define SR_LEASES_EXPIRED_MAX 1000
 /* Leases that a member asks the leader about in one question, which must fit into one envelope. */
 #define SR_LEASES_ASKED_MAX 8192
 /* Renewals of one stream that are not answered yet. Beyond, no more are read from it. */

@@ -96,7 +96,7 @@ struct tls_tables {
 static void add_certificate(struct evidence *evidence, json_t *rows, const char *use,
                             const Strongroom__V1__TlsCertificate *certificate)
 {
-    uint64_t end_ms = (uint64_t)certificate->not_after * 1000;
+    uint64_t expires_ms = (uint64_t)certificate->not_after * 1000;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
         if (strcmp(json_string_value(json_object_get(row, "sha256")), certificate->sha256) == 0) {
@@ -105,11 +105,11 @@ static void add_certificate(struct evidence *evidence, json_t *rows, const char 
         }
     }
     evidence_row(rows, "{so so so s[o] so}", "subject", evidence_text(certificate->subject),
-                 "issuer", evidence_text(certificate->issuer), "ends", evidence_time(end_ms),
+                 "issuer", evidence_text(certificate->issuer), "ends", evidence_time(expires_ms),
                  "used", evidence_text(use), "sha256", evidence_text(certificate->sha256));
     uint64_t quarter_ms = (uint64_t)(certificate->not_after - certificate->not_before) * 250;
-    if (end_ms < evidence->now_ms + CERTIFICATE_DAYS_MIN * EVIDENCE_DAY_MS &&
-        end_ms < evidence->now_ms + quarter_ms) {
+    if (expires_ms < evidence->now_ms + CERTIFICATE_DAYS_MIN * EVIDENCE_DAY_MS &&
+        expires_ms < evidence->now_ms + quarter_ms) {
         evidence_say(evidence, EVIDENCE_ATTENTION, "The certificate %s has less than %d days left.",
                      certificate->subject, CERTIFICATE_DAYS_MIN);
     }
@@ -141,11 +141,11 @@ static void add_port(struct evidence *evidence, const struct tls_tables *tables,
     }
     for (size_t i = 0; i < port->n_revocation_lists; i++) {
         const Strongroom__V1__TlsRevocationList *list = port->revocation_lists[i];
-        uint64_t end_ms = (uint64_t)list->next_update * 1000;
+        uint64_t expires_ms = (uint64_t)list->next_update * 1000;
         evidence_row(tables->lists, "{so so sI so}", "port", evidence_text(name), "issuer",
                      evidence_text(list->issuer), "revoked", (json_int_t)list->revoked, "ends",
-                     evidence_time(end_ms));
-        if (end_ms != 0 && end_ms < evidence->now_ms) {
+                     evidence_time(expires_ms));
+        if (expires_ms != 0 && expires_ms < evidence->now_ms) {
             evidence_say(evidence, EVIDENCE_ATTENTION, "A revocation list of %s has expired.",
                          name);
         }

@@ -108,16 +108,16 @@ bool login_again(struct strongroom *client, uint64_t number)
 bool login_may_help(const struct call *call, enum sr_api_error error)
 {
     struct login *login = &call->client->login;
-    bool has_ended = error == SR_API_INVALID_TOKEN || error == SR_API_AUTH_REVISION_OLD;
+    bool is_expired = error == SR_API_INVALID_TOKEN || error == SR_API_AUTH_REVISION_OLD;
     if (call_has(call, CALL_PROBE | CALL_LOGIN)) {
         login->is_wanted |=
-            has_ended && login->user[0] != 0 && call->attempt.login == login->number;
+            is_expired && login->user[0] != 0 && call->attempt.login == login->number;
         return false;
     }
     /* Authentication may have been turned on since the login. */
     bool had_none = login->token[0] == 0 || call->attempt.login != login->number;
     bool needs_one = error == SR_API_USER_EMPTY || error == SR_API_PERMISSION_DENIED;
-    return (has_ended || (needs_one && had_none && call->tries < 3)) &&
+    return (is_expired || (needs_one && had_none && call->tries < 3)) &&
            login_again(call->client, call->attempt.login);
 }
 

@@ -94,12 +94,12 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
 
 void sr_admin_certificate_warnings(const struct sr_admin_options *node, struct sr_buf *page)
 {
-    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
+    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
     const struct sr_certificates *certificates = node->certificates;
-    size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
+    size_t count = certificates == NULL ? 0 : sr_certificates_expiries(certificates, expiries);
     char text[SR_CERTIFICATE_WARNING_BYTES];
     for (size_t i = 0; i < count; i++) {
-        if (sr_certificate_warning(&ends[i], text)) {
+        if (sr_certificate_warning(&expiries[i], text)) {
             sr_buf_append(page, "[!]", 3);
             sr_buf_append(page, text, strlen(text));
             sr_buf_append(page, "\n", 1);

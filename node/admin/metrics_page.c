@@ -68,7 +68,7 @@ static void put_node(const struct sr_admin_options *node, struct sr_buf *page)
 }
 
 static void put_validity(struct sr_buf *page, const char *name,
-                         const struct sr_certificate_end *ends, size_t count, bool is_lifetime)
+                         const struct sr_certificate_expiry *expiries, size_t count, bool is_lifetime)
 {
     sr_exposition_header(page, name,
                          is_lifetime ? "Period of validity of a certificate or revocation list."
@@ -76,24 +76,24 @@ static void put_validity(struct sr_buf *page, const char *name,
                          SR_FAMILY_GAUGE);
     for (size_t i = 0; i < count; i++) {
         struct sr_buf labels = {0};
-        sr_labels_add(&labels, "port", ends[i].port);
-        sr_labels_add(&labels, "certificate", ends[i].kind);
+        sr_labels_add(&labels, "port", expiries[i].port);
+        sr_labels_add(&labels, "certificate", expiries[i].kind);
         sr_exposition_integer(page, name, (const char *)labels.data,
-                              is_lifetime ? ends[i].lifetime_s : ends[i].expires_s);
+                              is_lifetime ? expiries[i].lifetime_s : expiries[i].expires_s);
         sr_buf_close(&labels);
     }
 }
 
 static void put_certificates(const struct sr_admin_options *node, struct sr_buf *page)
 {
-    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
-    size_t count = node->certificates == NULL ? 0 : sr_certificates_ends(node->certificates, ends);
+    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
+    size_t count = node->certificates == NULL ? 0 : sr_certificates_expiries(node->certificates, expiries);
     if (count > 0) {
         sr_exposition_single(page, "certificate_check_failed",
                              "1 while new TLS files are rejected, or those in use fail a check.",
                              SR_FAMILY_GAUGE, sr_certificates_are_failing(node->certificates));
-        put_validity(page, "certificate_expiration_timestamp_seconds", ends, count, false);
-        put_validity(page, "certificate_lifetime_seconds", ends, count, true);
+        put_validity(page, "certificate_expiration_timestamp_seconds", expiries, count, false);
+        put_validity(page, "certificate_lifetime_seconds", expiries, count, true);
     }
 }
 

@@ -124,16 +124,16 @@ static void put_scrub(struct sr_json *json, const struct sr_store_metrics *metri
 
 static void put_certificates(struct sr_json *json, const struct sr_certificates *certificates)
 {
-    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
-    size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
+    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
+    size_t count = certificates == NULL ? 0 : sr_certificates_expiries(certificates, expiries);
     sr_json_line(json, " ");
     sr_json_begin(json, "certificates", '[');
     for (size_t i = 0; i < count; i++) {
         sr_json_begin(json, NULL, '{');
-        sr_json_text(json, "port", ends[i].port);
-        sr_json_text(json, "certificate", ends[i].kind);
-        sr_json_integer(json, "days_left", ends[i].days);
-        sr_json_bool(json, "needs_renewal", ends[i].needs_renewal);
+        sr_json_text(json, "port", expiries[i].port);
+        sr_json_text(json, "certificate", expiries[i].kind);
+        sr_json_integer(json, "days_left", expiries[i].days);
+        sr_json_bool(json, "needs_renewal", expiries[i].needs_renewal);
         sr_json_end(json, '}');
     }
     sr_json_end(json, ']');

@@ -44,7 +44,7 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-bool service_session_lasts(const struct sr_service *service, const struct sr_user_session *session,
+bool api_session_is_valid(const struct sr_service *service, const struct sr_user_session *session,
                            uint64_t now_ms)
 {
     const Strongroom__LoginRules *rules = service_login_rules(service);
@@ -59,7 +59,7 @@ static const char *user_of_token(struct sr_service *service, const char *token)
     uint64_t now_ms = sr_clock_wall_ms();
     service_hash_token(service, token, hash);
     struct sr_user_session *session = sr_access_session(service->access, hash);
-    if (session == NULL || !service_session_lasts(service, session, now_ms)) {
+    if (session == NULL || !api_session_is_valid(service, session, now_ms)) {
         return NULL;
     }
     session->used_ms = now_ms > session->used_ms ? now_ms : session->used_ms;

@@ -37,7 +37,7 @@ void service_fill_caller(struct sr_service *service, const struct sr_call *call,
 /* The rules that the cluster follows; while there are no users, those of this node. */
 const Strongroom__LoginRules *service_login_rules(const struct sr_service *service);
 /* Whether the token of @session is still good at @now_ms, a date. */
-bool service_session_lasts(const struct sr_service *service, const struct sr_user_session *session,
+bool api_session_is_valid(const struct sr_service *service, const struct sr_user_session *session,
                            uint64_t now_ms);
 
 /* auth.c: users, roles and permissions */

@@ -88,7 +88,7 @@ void service_campaign(struct sr_service *service, struct sr_call *call, Protobuf
     service_queue_prefix(&place->prefix, request->name);
     sr_buf_append(&place->value, request->value.data, request->value.len);
     place->lease = request->lease;
-    place->lost = "election: not leader";
+    place->expired_text = "election: not leader";
     place->served = elected;
     place->errand.close = close_campaign;
     service_queue_enter(service, place, call);

@@ -22,7 +22,7 @@ void service_lock(struct sr_service *service, struct sr_call *call, ProtobufCMes
     service_queue_prefix(&place->prefix, request->name);
     place->lease = request->lease;
     place->keeps_value = true;
-    place->lost = "mutex: session is expired";
+    place->expired_text = "mutex: session is expired";
     place->served = locked;
     service_queue_enter(service, place, call);
 }

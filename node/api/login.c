@@ -172,13 +172,13 @@ static void hash_token(const struct sr_service *service, uint64_t number,
 }
 
 /* Whether token @number still lasts for a good while. */
-static bool is_young(const struct sr_service *service, uint64_t number)
+static bool is_token_fresh(const struct sr_service *service, uint64_t number)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     uint64_t now_ms = sr_clock_wall_ms();
     hash_token(service, number, hash);
     struct sr_user_session *session = sr_access_session(service->access, hash);
-    if (session == NULL || !service_session_lasts(service, session, now_ms) ||
+    if (session == NULL || !api_session_is_valid(service, session, now_ms) ||
         now_ms > session->record->login_ms + service_login_rules(service)->token_age_ms / 2) {
         return false;
     }
@@ -338,7 +338,7 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
                              user == NULL ? "" : user->hash, user == NULL ? NO_USER : user->since,
                              on_checked);
     } else if (known->number != 0 && !sr_access_has_failed(service->access, user->name) &&
-               is_young(service, known->number)) {
+               is_token_fresh(service, known->number)) {
         if (service_audit_admits(service, call, message, AUDITED)) {
             reply_token(service, call, known->number);
         }

@@ -252,7 +252,7 @@ static void found_another(struct service_errand *errand)
     sr_buf_clear(&place->ahead);
     if (response->n_kvs == 0 || response->kvs[0]->create_revision != place->revision) {
         place->is_new = false;
-        service_errand_fail(errand, place->lost);
+        service_errand_fail(errand, place->expired_text);
     } else if (response->n_kvs == 1) {
         place->served(place, response->header->revision);
     } else {

@@ -17,7 +17,7 @@ struct service_place {
     struct sr_buf prefix; /* see service_queue_prefix */
     struct sr_buf value;  /* of the key */
     bool keeps_value;     /* a key that exists keeps its value */
-    const char *lost;     /* what a client hears whose lease has ended while he waited */
+    const char *expired_text;     /* what a client hears whose lease has ended while he waited */
     /* The key is first in the queue, or was released, at @revision: respond to the client. */
     void (*served)(struct service_place *place, int64_t revision);
 

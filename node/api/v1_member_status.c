@@ -19,8 +19,8 @@ struct view {
     char versions[SR_MEMBERS_MAX][SR_VERSION_BYTES];
     Strongroom__V1__Alarm alarms[SR_ALARMS_MAX];
     Strongroom__V1__Alarm *alarm_pointers[SR_ALARMS_MAX];
-    char warnings[SR_CERTIFICATE_ENDS_MAX][SR_CERTIFICATE_WARNING_BYTES];
-    char *warning_pointers[SR_CERTIFICATE_ENDS_MAX];
+    char warnings[SR_CERTIFICATE_EXPIRIES_MAX][SR_CERTIFICATE_WARNING_BYTES];
+    char *warning_pointers[SR_CERTIFICATE_EXPIRIES_MAX];
 };
 
 void service_describe_member(const Strongroom__MemberRecord *from, Strongroom__V1__Member *to)
@@ -72,11 +72,11 @@ static void add_alarms(struct view *view, const Strongroom__ClusterRecord *recor
 
 static void add_warnings(struct view *view, const struct sr_certificates *certificates)
 {
-    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
-    size_t count = certificates == NULL ? 0 : sr_certificates_ends(certificates, ends);
+    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
+    size_t count = certificates == NULL ? 0 : sr_certificates_expiries(certificates, expiries);
     size_t used = 0;
     for (size_t i = 0; i < count; i++) {
-        if (sr_certificate_warning(&ends[i], view->warnings[used])) {
+        if (sr_certificate_warning(&expiries[i], view->warnings[used])) {
             view->warning_pointers[used] = view->warnings[used];
             used++;
         }

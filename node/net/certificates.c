@@ -32,7 +32,7 @@ struct sr_certificates {
     struct port ports[SR_PORT_COUNT];
     pthread_mutex_t changing; /* held while ports get bundles; guards the next two */
     int64_t warned_day;       /* the last day with warnings, counted from 1970 */
-    size_t warned_ended;      /* how many had ended then */
+    size_t warned_expired;      /* how many had ended then */
     struct sr_certificates_owner owner;
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -48,29 +48,29 @@ static int64_t now_s(void)
 
 /* ---- Warnings ---- */
 
-static int64_t days_until(int64_t end_s)
+static int64_t days_until(int64_t expires_s)
 {
-    int64_t left_s = end_s - now_s();
+    int64_t left_s = expires_s - now_s();
     return left_s >= 0 ? left_s / DAY_S : -((-left_s + DAY_S - 1) / DAY_S);
 }
 
 /* Automatic renewal usually comes with a third of the lifetime left. */
-static struct sr_certificate_end describe_end(const char *port, const char *kind,
+static struct sr_certificate_expiry describe_expiry(const char *port, const char *kind,
                                               struct sr_tls_validity validity, int64_t warning_days)
 {
-    int64_t lifetime_s = validity.end - validity.start;
-    int64_t left_s = validity.end - now_s();
-    return (struct sr_certificate_end){
+    int64_t lifetime_s = validity.not_after - validity.not_before;
+    int64_t left_s = validity.not_after - now_s();
+    return (struct sr_certificate_expiry){
         port,
         kind,
-        days_until(validity.end),
-        validity.end,
+        days_until(validity.not_after),
+        validity.not_after,
         lifetime_s,
         left_s < 0 || (left_s < warning_days * DAY_S && left_s < lifetime_s / 4)};
 }
 
-size_t sr_certificates_ends(const struct sr_certificates *certificates,
-                            struct sr_certificate_end out[SR_CERTIFICATE_ENDS_MAX])
+size_t sr_certificates_expiries(const struct sr_certificates *certificates,
+                            struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX])
 {
     size_t count = 0;
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
@@ -78,58 +78,58 @@ size_t sr_certificates_ends(const struct sr_certificates *certificates,
             continue;
         }
         struct sr_tls_bundle *bundle = sr_tls_port_get(certificates->ports[i].tls);
-        struct sr_tls_ends ends = sr_tls_bundle_ends(bundle);
+        struct sr_tls_expiry expiries = sr_tls_bundle_expiry(bundle);
         sr_tls_bundle_free(bundle);
         const char *name = sr_port_name(i);
-        out[count++] = describe_end(name, "own", ends.own, WARNING_DAYS);
-        out[count++] = describe_end(name, "ca", ends.ca, WARNING_DAYS);
-        if (ends.crl.end != INT64_MAX) {
-            out[count++] = describe_end(name, "crl", ends.crl, LIST_WARNING_DAYS);
+        out[count++] = describe_expiry(name, "own", expiries.own, WARNING_DAYS);
+        out[count++] = describe_expiry(name, "ca", expiries.ca, WARNING_DAYS);
+        if (expiries.crl.not_after != INT64_MAX) {
+            out[count++] = describe_expiry(name, "crl", expiries.crl, LIST_WARNING_DAYS);
         }
     }
     return count;
 }
 
-bool sr_certificate_warning(const struct sr_certificate_end *end,
+bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
                             char out[SR_CERTIFICATE_WARNING_BYTES])
 {
-    bool is_list = strcmp(end->kind, "crl") == 0;
+    bool is_list = strcmp(expiry->kind, "crl") == 0;
     const char *which = is_list                        ? "revocation list"
-                        : strcmp(end->kind, "ca") == 0 ? "CA certificate"
+                        : strcmp(expiry->kind, "ca") == 0 ? "CA certificate"
                                                        : "certificate";
-    if (!end->needs_renewal) {
+    if (!expiry->needs_renewal) {
         return false;
     }
-    if (end->days < 0) {
+    if (expiry->days < 0) {
         (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES, "the %s of the %s port has ended", which,
-                       end->port);
+                       expiry->port);
     } else {
         (void)snprintf(out, SR_CERTIFICATE_WARNING_BYTES,
-                       "the %s of the %s port ends in %" PRId64 " days", which, end->port,
-                       end->days);
+                       "the %s of the %s port ends in %" PRId64 " days", which, expiry->port,
+                       expiry->days);
     }
     return true;
 }
 
 static void warn_daily(struct sr_certificates *certificates)
 {
-    struct sr_certificate_end ends[SR_CERTIFICATE_ENDS_MAX];
-    size_t count = sr_certificates_ends(certificates, ends);
+    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
+    size_t count = sr_certificates_expiries(certificates, expiries);
     int64_t today = now_s() / DAY_S;
-    size_t ended = 0;
+    size_t expired = 0;
     for (size_t i = 0; i < count; i++) {
-        ended += ends[i].days < 0;
+        expired += expiries[i].days < 0;
     }
-    if (certificates->warned_day == today && certificates->warned_ended == ended) {
+    if (certificates->warned_day == today && certificates->warned_expired == expired) {
         return;
     }
     certificates->warned_day = today;
-    certificates->warned_ended = ended;
+    certificates->warned_expired = expired;
     char text[SR_CERTIFICATE_WARNING_BYTES];
     for (size_t i = 0; i < count; i++) {
-        if (sr_certificate_warning(&ends[i], text)) {
-            sr_log(ends[i].days < 0 ? SR_LOG_ERROR : SR_LOG_WARN, "certificates", text,
-                   "days=%" PRId64, ends[i].days);
+        if (sr_certificate_warning(&expiries[i], text)) {
+            sr_log(expiries[i].days < 0 ? SR_LOG_ERROR : SR_LOG_WARN, "certificates", text,
+                   "days=%" PRId64, expiries[i].days);
         }
     }
 }
@@ -155,7 +155,7 @@ static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
     if (changed) {
         certificates->warned_day = 0;
         sr_log(SR_LOG_INFO, "certificates", "took new files", "port=%s days=%" PRId64,
-               sr_port_name(which), days_until(sr_tls_bundle_ends(bundle).own.end));
+               sr_port_name(which), days_until(sr_tls_bundle_expiry(bundle).own.not_after));
     }
     if (changed && certificates->owner.on_taken != NULL) {
         certificates->owner.on_taken(certificates->owner.arg, which, bundle);

@@ -17,7 +17,7 @@
 struct sr_certificates;
 
 enum sr_port { SR_PORT_CLIENT, SR_PORT_PEER, SR_PORT_ADMIN, SR_PORT_COUNT };
-#define SR_CERTIFICATE_ENDS_MAX (3 * SR_PORT_COUNT)
+#define SR_CERTIFICATE_EXPIRIES_MAX (3 * SR_PORT_COUNT)
 
 /* "client" */
 const char *sr_port_name(enum sr_port port);
@@ -54,7 +54,7 @@ void sr_certificates_free(struct sr_certificates *certificates); /* NULL is fine
  */
 bool sr_certificates_are_failing(const struct sr_certificates *certificates);
 
-struct sr_certificate_end {
+struct sr_certificate_expiry {
     const char *port;
     const char *kind;  /* "own", "ca", "crl" */
     int64_t days;      /* whole days that are left; negative: it has expired */
@@ -65,12 +65,12 @@ struct sr_certificate_end {
 };
 /* When the certificates end: two entries for each port, and one for its revocation lists. Returns
  * how many. Any thread. */
-size_t sr_certificates_ends(const struct sr_certificates *certificates,
-                            struct sr_certificate_end out[SR_CERTIFICATE_ENDS_MAX]);
+size_t sr_certificates_expiries(const struct sr_certificates *certificates,
+                            struct sr_certificate_expiry out[SR_CERTIFICATE_EXPIRIES_MAX]);
 /* Writes "the certificate of the client port ends in 12 days". False when there is nothing to warn
  * about: it needs no renewal yet. */
 #define SR_CERTIFICATE_WARNING_BYTES 96
-bool sr_certificate_warning(const struct sr_certificate_end *end,
+bool sr_certificate_warning(const struct sr_certificate_expiry *expiry,
                             char out[SR_CERTIFICATE_WARNING_BYTES]);
 
 #endif

@@ -60,15 +60,15 @@ bool sr_tls_bundle_admits(const struct sr_tls_bundle *bundle, const struct sr_by
 
 /* A period of validity, in seconds since 1970 UTC. */
 struct sr_tls_validity {
-    int64_t start;
-    int64_t end;
+    int64_t not_before;
+    int64_t not_after;
 };
-struct sr_tls_ends {
+struct sr_tls_expiry {
     struct sr_tls_validity own; /* of the certificate in our chain that expires first */
     struct sr_tls_validity ca;  /* of the CA that issued it, or else of the one that expires last */
     struct sr_tls_validity crl; /* of the revocation list that expires first; end INT64_MAX: none */
 };
-struct sr_tls_ends sr_tls_bundle_ends(const struct sr_tls_bundle *bundle);
+struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle);
 /* Fill @ret, but for name and address. @arena has no limit, and owns what @ret points to. */
 void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena *arena,
                             Strongroom__V1__TlsPort *ret);

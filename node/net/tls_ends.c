@@ -19,47 +19,47 @@ static struct sr_tls_validity validity_of(const X509 *certificate)
                                     sr_tls_seconds(X509_get0_notAfter(certificate))};
 }
 
-static struct sr_tls_validity first_end(const STACK_OF(X509) * chain)
+static struct sr_tls_validity earliest_validity(const STACK_OF(X509) * chain)
 {
-    struct sr_tls_validity first = {.end = INT64_MAX};
+    struct sr_tls_validity first = {.not_after = INT64_MAX};
     for (int i = 0; i < sk_X509_num(chain); i++) {
         struct sr_tls_validity one = validity_of(sk_X509_value(chain, i));
-        first = one.end < first.end ? one : first;
+        first = one.not_after < first.not_after ? one : first;
     }
     return first;
 }
 
 /* While a new CA replaces an old one, the file has both. The one that issued @chain counts. */
-static struct sr_tls_validity issuer_end(STACK_OF(X509) * cas, STACK_OF(X509) * chain)
+static struct sr_tls_validity issuer_validity(STACK_OF(X509) * cas, STACK_OF(X509) * chain)
 {
     struct sr_tls_validity last = {0};
     struct sr_tls_validity issuer = {0};
     for (int i = 0; i < sk_X509_num(cas); i++) {
         X509 *ca = sk_X509_value(cas, i);
         struct sr_tls_validity one = validity_of(ca);
-        last = one.end > last.end ? one : last;
+        last = one.not_after > last.not_after ? one : last;
         for (int k = 0; k < sk_X509_num(chain); k++) {
             if (X509_check_issued(ca, sk_X509_value(chain, k)) == X509_V_OK &&
-                one.end > issuer.end) {
+                one.not_after > issuer.not_after) {
                 issuer = one;
             }
         }
     }
-    return issuer.end != 0 ? issuer : last;
+    return issuer.not_after != 0 ? issuer : last;
 }
 
-struct sr_tls_ends sr_tls_bundle_ends(const struct sr_tls_bundle *bundle)
+struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle)
 {
-    struct sr_tls_ends ends = {.own = first_end(bundle->chain),
-                               .ca = issuer_end(bundle->cas, bundle->chain),
-                               .crl.end = INT64_MAX};
+    struct sr_tls_expiry expiry = {.own = earliest_validity(bundle->chain),
+                               .ca = issuer_validity(bundle->cas, bundle->chain),
+                               .crl.not_after = INT64_MAX};
     for (int i = 0; i < sk_X509_CRL_num(bundle->lists); i++) {
         const X509_CRL *list = sk_X509_CRL_value(bundle->lists, i);
-        const ASN1_TIME *end = X509_CRL_get0_nextUpdate(list);
-        if (end != NULL && sr_tls_seconds(end) < ends.crl.end) {
-            ends.crl = (struct sr_tls_validity){sr_tls_seconds(X509_CRL_get0_lastUpdate(list)),
-                                                sr_tls_seconds(end)};
+        const ASN1_TIME *next_update = X509_CRL_get0_nextUpdate(list);
+        if (next_update != NULL && sr_tls_seconds(next_update) < expiry.crl.not_after) {
+            expiry.crl = (struct sr_tls_validity){sr_tls_seconds(X509_CRL_get0_lastUpdate(list)),
+                                                sr_tls_seconds(next_update)};
         }
     }
-    return ends;
+    return expiry;
 }

@@ -146,7 +146,7 @@ void sr_tls_bundle_faults(const struct sr_tls_bundle *bundle, struct sr_tls_faul
                    "the CA refuses the certificate: %s", X509_verify_cert_error_string(result));
     }
     if (!bundle->files.crl_warns &&
-        sr_tls_bundle_ends(bundle).crl.end <= (int64_t)(sr_clock_wall_ms() / 1000)) {
+        sr_tls_bundle_expiry(bundle).crl.not_after <= (int64_t)(sr_clock_wall_ms() / 1000)) {
         sr_err_set(&ret->of[SR_TLS_FAULT_LIST_EXPIRED], SR_REJECTED,
                    "a revocation list has expired: write a new one, or set crl_expired to warn");
     }

@@ -19,11 +19,11 @@
 
 /* ---- Apply thread ---- */
 
-static void note_change(struct sr_memtable *active, const struct sr_lease *lease, bool ended)
+static void note_change(struct sr_memtable *active, const struct sr_lease *lease, bool revoked)
 {
     struct sr_lease_change *change = sr_zalloc(sizeof(*change));
     change->lease = *lease;
-    change->ended = ended;
+    change->revoked = revoked;
     if (active->leases_last == NULL) {
         active->leases = change;
     } else {
@@ -205,7 +205,7 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
     uint8_t packed[SR_LEASE_BYTES];
     sr_put_u64(number, change->lease.number);
     MDB_val key = {sizeof(number), number};
-    if (change->ended) {
+    if (change->revoked) {
         sr_table_digest_remove(&store->lmdb.digests, SR_DIGEST_LEASE, key);
         int code = mdb_del(txn, store->lmdb.lease, &key, NULL);
         return code == 0 ? sr_attached_clear(&store->lmdb, txn, change->lease.id, err)

@@ -13,7 +13,7 @@
 struct sr_lease_change {
     struct sr_lease_change *next;
     struct sr_lease lease;
-    bool ended; /* otherwise it was granted */
+    bool revoked; /* otherwise it was granted */
 };
 
 /* ---- leases.c ---- */

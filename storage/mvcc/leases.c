@@ -18,13 +18,13 @@
 
 #define PLACES_FIRST ((size_t)64)
 
-struct held {
+struct entry {
     struct sr_lease lease;
-    uint64_t ends_ms; /* 0: not known yet */
-    bool has_run_out;
+    uint64_t expiry_ms; /* 0: not known yet */
+    bool is_expired;
 };
 
-struct due {
+struct timer {
     uint64_t at_ms; /* 0: at once, since the lease is new */
     uint64_t number;
     int64_t id;
@@ -33,13 +33,13 @@ struct due {
 struct sr_leases {
     pthread_mutex_t mutex;
     uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
-    struct held *held;
+    struct entry *entry;
     size_t count;
     size_t places;   /* room in held, a power of two; the table has twice as many slots */
     uint32_t *table; /* place + 1; 0 is empty */
-    struct due *heap;
-    size_t due_count;
-    size_t due_places;
+    struct timer *heap;
+    size_t timer_count;
+    size_t timer_capacity;
     uint64_t granted; /* the highest number so far */
     uint64_t from_ms; /* no lease ends before this time and its TTL */
 };
@@ -63,16 +63,16 @@ static size_t home_of(const struct sr_leases *leases, int64_t id)
 static size_t find_slot(const struct sr_leases *leases, int64_t id)
 {
     size_t slot = home_of(leases, id);
-    while (leases->table[slot] != 0 && leases->held[leases->table[slot] - 1].lease.id != id) {
+    while (leases->table[slot] != 0 && leases->entry[leases->table[slot] - 1].lease.id != id) {
         slot = (slot + 1) & slot_mask(leases);
     }
     return slot;
 }
 
-static struct held *find(const struct sr_leases *leases, int64_t id)
+static struct entry *find(const struct sr_leases *leases, int64_t id)
 {
     uint32_t place = leases->table[find_slot(leases, id)];
-    return place == 0 ? NULL : &leases->held[place - 1];
+    return place == 0 ? NULL : &leases->entry[place - 1];
 }
 
 /* Empty @slot, and move up the entries that were stored further on because of it. */
@@ -81,7 +81,7 @@ static void empty_slot(struct sr_leases *leases, size_t slot)
     size_t mask = slot_mask(leases);
     size_t gap = slot;
     for (size_t at = (gap + 1) & mask; leases->table[at] != 0; at = (at + 1) & mask) {
-        size_t home = home_of(leases, leases->held[leases->table[at] - 1].lease.id);
+        size_t home = home_of(leases, leases->entry[leases->table[at] - 1].lease.id);
         if (((at - home) & mask) >= ((at - gap) & mask)) {
             leases->table[gap] = leases->table[at];
             gap = at;
@@ -93,70 +93,70 @@ static void empty_slot(struct sr_leases *leases, size_t slot)
 static void grow(struct sr_leases *leases)
 {
     leases->places = leases->places == 0 ? PLACES_FIRST : leases->places * 2;
-    leases->held = sr_realloc(leases->held, leases->places * sizeof(*leases->held));
+    leases->entry = sr_realloc(leases->entry, leases->places * sizeof(*leases->entry));
     sr_free(leases->table);
     leases->table = sr_calloc(leases->places * 2, sizeof(*leases->table));
     for (size_t i = 0; i < leases->count; i++) {
-        leases->table[find_slot(leases, leases->held[i].lease.id)] = (uint32_t)i + 1;
+        leases->table[find_slot(leases, leases->entry[i].lease.id)] = (uint32_t)i + 1;
     }
 }
 
 /* ---- The heap ---- */
 
-static void sift_up(struct sr_leases *leases, size_t at, struct due due)
+static void sift_up(struct sr_leases *leases, size_t at, struct timer timer)
 {
-    while (at > 0 && leases->heap[(at - 1) / 2].at_ms > due.at_ms) {
+    while (at > 0 && leases->heap[(at - 1) / 2].at_ms > timer.at_ms) {
         leases->heap[at] = leases->heap[(at - 1) / 2];
         at = (at - 1) / 2;
     }
-    leases->heap[at] = due;
+    leases->heap[at] = timer;
 }
 
-static void sift_down(struct sr_leases *leases, size_t at, struct due due)
+static void sift_down(struct sr_leases *leases, size_t at, struct timer timer)
 {
     for (;;) {
         size_t child = 2 * at + 1;
-        if (child + 1 < leases->due_count &&
+        if (child + 1 < leases->timer_count &&
             leases->heap[child + 1].at_ms < leases->heap[child].at_ms) {
             child++;
         }
-        if (child >= leases->due_count || leases->heap[child].at_ms >= due.at_ms) {
+        if (child >= leases->timer_count || leases->heap[child].at_ms >= timer.at_ms) {
             break;
         }
         leases->heap[at] = leases->heap[child];
         at = child;
     }
-    leases->heap[at] = due;
+    leases->heap[at] = timer;
 }
 
-static struct due due_of(const struct held *held)
+static struct timer timer_of(const struct entry *entry)
 {
-    return (struct due){.at_ms = held->ends_ms, .number = held->lease.number, .id = held->lease.id};
+    return (struct timer){.at_ms = entry->expiry_ms, .number = entry->lease.number, .id = entry->lease.id};
 }
 
 static void make_heap(struct sr_leases *leases)
 {
-    leases->due_count = leases->count;
+    leases->timer_count = leases->count;
     for (size_t i = 0; i < leases->count; i++) {
-        leases->heap[i] = due_of(&leases->held[i]);
+        leases->heap[i] = timer_of(&leases->entry[i]);
     }
     for (size_t i = leases->count / 2; i-- > 0;) {
         sift_down(leases, i, leases->heap[i]);
     }
 }
 
-static void add_due(struct sr_leases *leases, const struct held *held)
+static void add_timer(struct sr_leases *leases, const struct entry *entry)
 {
-    if (leases->due_count == leases->due_places && leases->due_count > 2 * leases->count) {
+    if (leases->timer_count == leases->timer_capacity && leases->timer_count > 2 * leases->count) {
         make_heap(leases); /* has this lease already */
         return;
     }
-    if (leases->due_count == leases->due_places) {
-        leases->due_places = leases->due_places == 0 ? PLACES_FIRST : leases->due_places * 2;
-        leases->heap = sr_realloc(leases->heap, leases->due_places * sizeof(*leases->heap));
+    if (leases->timer_count == leases->timer_capacity) {
+        leases->timer_capacity = leases->timer_capacity == 0 ? PLACES_FIRST : leases->timer_capacity * 2;
+        leases->heap = sr_realloc(leases->heap, leases->timer_capacity * sizeof(*leases->heap));
     }
-    leases->due_count++;
-    sift_up(leases, leases->due_count - 1, due_of(held));
+    leases->timer_count++;
+    sift_up(leases, leases->timer_count - 1, timer_of(entry));
 }
 
 /* ---- Life ---- */
@@ -177,7 +177,7 @@ void sr_leases_free(struct sr_leases *leases)
         return;
     }
     pthread_mutex_destroy(&leases->mutex);
-    sr_free(leases->held);
+    sr_free(leases->entry);
     sr_free(leases->table);
     sr_free(leases->heap);
     sr_free(leases);
@@ -193,10 +193,10 @@ void sr_leases_put(struct sr_leases *leases, const struct sr_lease *lease)
     }
     size_t slot = find_slot(leases, lease->id);
     sr_check(lease->id != 0 && leases->table[slot] == 0);
-    leases->held[leases->count] = (struct held){.lease = *lease};
+    leases->entry[leases->count] = (struct entry){.lease = *lease};
     leases->table[slot] = (uint32_t)++leases->count;
     leases->granted = lease->number > leases->granted ? lease->number : leases->granted;
-    add_due(leases, &leases->held[leases->count - 1]);
+    add_timer(leases, &leases->entry[leases->count - 1]);
     pthread_mutex_unlock(&leases->mutex);
 }
 
@@ -209,8 +209,8 @@ void sr_leases_drop(struct sr_leases *leases, int64_t id)
     empty_slot(leases, slot);
     leases->count--;
     if (place != leases->count) { /* the last one fills the gap */
-        size_t last = find_slot(leases, leases->held[leases->count].lease.id);
-        leases->held[place] = leases->held[leases->count];
+        size_t last = find_slot(leases, leases->entry[leases->count].lease.id);
+        leases->entry[place] = leases->entry[leases->count];
         leases->table[last] = (uint32_t)place + 1;
     }
     pthread_mutex_unlock(&leases->mutex);
@@ -220,12 +220,12 @@ bool sr_lease_find(const struct sr_store *store, int64_t id, struct sr_lease *re
 {
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
-    const struct held *held = find(leases, id);
-    if (held != NULL) {
-        *ret = held->lease;
+    const struct entry *entry = find(leases, id);
+    if (entry != NULL) {
+        *ret = entry->lease;
     }
     pthread_mutex_unlock(&leases->mutex);
-    return held != NULL;
+    return entry != NULL;
 }
 
 size_t sr_lease_count(const struct sr_store *store)
@@ -246,20 +246,20 @@ uint64_t sr_leases_granted(const struct sr_store *store)
 
 /* ---- Time ---- */
 
-static uint64_t full_end(const struct sr_leases *leases, const struct held *held, uint64_t now_ms)
+static uint64_t full_ttl_expiry(const struct sr_leases *leases, const struct entry *entry, uint64_t now_ms)
 {
     uint64_t from_ms = now_ms > leases->from_ms ? now_ms : leases->from_ms;
-    return from_ms + (uint64_t)held->lease.ttl * 1000;
+    return from_ms + (uint64_t)entry->lease.ttl * 1000;
 }
 
-void sr_leases_lead(struct sr_store *store, uint64_t from_ms)
+void sr_leases_promote(struct sr_store *store, uint64_t from_ms)
 {
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
     leases->from_ms = from_ms;
     for (size_t i = 0; i < leases->count; i++) {
-        leases->held[i].has_run_out = false;
-        leases->held[i].ends_ms = full_end(leases, &leases->held[i], from_ms);
+        leases->entry[i].is_expired = false;
+        leases->entry[i].expiry_ms = full_ttl_expiry(leases, &leases->entry[i], from_ms);
     }
     if (leases->count > 0) {
         make_heap(leases);
@@ -267,80 +267,80 @@ void sr_leases_lead(struct sr_store *store, uint64_t from_ms)
     pthread_mutex_unlock(&leases->mutex);
 }
 
-static uint64_t left_of(struct held *held, uint64_t now_ms)
+static uint64_t remaining_of(struct entry *entry, uint64_t now_ms)
 {
-    return held->has_run_out || held->ends_ms <= now_ms ? 0 : held->ends_ms - now_ms;
+    return entry->is_expired || entry->expiry_ms <= now_ms ? 0 : entry->expiry_ms - now_ms;
 }
 
-uint64_t sr_lease_left(struct sr_store *store, int64_t id, uint64_t now_ms)
+uint64_t sr_lease_remaining_ms(struct sr_store *store, int64_t id, uint64_t now_ms)
 {
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
-    struct held *held = find(leases, id);
-    if (held != NULL && held->ends_ms == 0) {
-        held->ends_ms = full_end(leases, held, now_ms);
+    struct entry *entry = find(leases, id);
+    if (entry != NULL && entry->expiry_ms == 0) {
+        entry->expiry_ms = full_ttl_expiry(leases, entry, now_ms);
     }
-    uint64_t left_ms = held == NULL ? SR_LEASE_UNKNOWN : left_of(held, now_ms);
+    uint64_t remaining_ms = entry == NULL ? SR_LEASE_UNKNOWN : remaining_of(entry, now_ms);
     pthread_mutex_unlock(&leases->mutex);
-    return left_ms;
+    return remaining_ms;
 }
 
 uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms)
 {
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
-    struct held *held = find(leases, id);
-    if (held != NULL && !held->has_run_out) {
-        uint64_t end_ms = full_end(leases, held, now_ms);
-        held->ends_ms = end_ms > held->ends_ms ? end_ms : held->ends_ms;
+    struct entry *entry = find(leases, id);
+    if (entry != NULL && !entry->is_expired) {
+        uint64_t expiry_ms = full_ttl_expiry(leases, entry, now_ms);
+        entry->expiry_ms = expiry_ms > entry->expiry_ms ? expiry_ms : entry->expiry_ms;
     }
-    uint64_t left_ms = held == NULL ? SR_LEASE_UNKNOWN : left_of(held, now_ms);
+    uint64_t remaining_ms = entry == NULL ? SR_LEASE_UNKNOWN : remaining_of(entry, now_ms);
     pthread_mutex_unlock(&leases->mutex);
-    return left_ms;
+    return remaining_ms;
 }
 
 /* Look at the first lease of the heap, whose time has come. Returns whether it has run out. */
-static bool look_at_first(struct sr_leases *leases, uint64_t now_ms, uint64_t again_ms,
+static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t retry_ms,
                           struct sr_lease *ret)
 {
-    struct due due = leases->heap[0];
-    struct held *held = find(leases, due.id);
-    if (held == NULL || held->lease.number != due.number) {
-        leases->due_count--;
-        if (leases->due_count > 0) {
-            sift_down(leases, 0, leases->heap[leases->due_count]);
+    struct timer timer = leases->heap[0];
+    struct entry *entry = find(leases, timer.id);
+    if (entry == NULL || entry->lease.number != timer.number) {
+        leases->timer_count--;
+        if (leases->timer_count > 0) {
+            sift_down(leases, 0, leases->heap[leases->timer_count]);
         }
         return false;
     }
-    if (held->ends_ms == 0) {
-        held->ends_ms = full_end(leases, held, now_ms);
+    if (entry->expiry_ms == 0) {
+        entry->expiry_ms = full_ttl_expiry(leases, entry, now_ms);
     }
-    bool has_run_out = held->has_run_out || held->ends_ms <= now_ms;
-    held->has_run_out = has_run_out;
-    *ret = held->lease;
-    due.at_ms = has_run_out ? now_ms + again_ms : held->ends_ms;
-    sift_down(leases, 0, due);
-    return has_run_out;
+    bool is_expired = entry->is_expired || entry->expiry_ms <= now_ms;
+    entry->is_expired = is_expired;
+    *ret = entry->lease;
+    timer.at_ms = is_expired ? now_ms + retry_ms : entry->expiry_ms;
+    sift_down(leases, 0, timer);
+    return is_expired;
 }
 
-size_t sr_leases_run_out(struct sr_store *store, uint64_t now_ms, uint64_t again_ms,
+size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,
                          struct sr_lease *out, size_t max)
 {
     struct sr_leases *leases = store->leases;
     size_t count = 0;
-    sr_check(again_ms > 0);
+    sr_check(retry_ms > 0);
     pthread_mutex_lock(&leases->mutex);
-    while (count < max && leases->due_count > 0 && leases->heap[0].at_ms <= now_ms) {
-        count += look_at_first(leases, now_ms, again_ms, &out[count]);
+    while (count < max && leases->timer_count > 0 && leases->heap[0].at_ms <= now_ms) {
+        count += check_heap_top(leases, now_ms, retry_ms, &out[count]);
     }
     pthread_mutex_unlock(&leases->mutex);
     return count;
 }
 
-static int compare_due(const void *a, const void *b)
+static int compare_timers(const void *a, const void *b)
 {
-    const struct due *first = a;
-    const struct due *second = b;
+    const struct timer *first = a;
+    const struct timer *second = b;
     return first->at_ms != second->at_ms    ? (first->at_ms < second->at_ms ? -1 : 1)
            : first->number < second->number ? -1
                                             : first->number > second->number;
@@ -351,14 +351,14 @@ int64_t *sr_leases_list(struct sr_store *store, uint64_t now_ms, size_t *ret_cou
     struct sr_leases *leases = store->leases;
     pthread_mutex_lock(&leases->mutex);
     size_t count = leases->count;
-    struct due *order = sr_calloc(count + 1, sizeof(*order));
+    struct timer *order = sr_calloc(count + 1, sizeof(*order));
     for (size_t i = 0; i < count; i++) {
-        const struct held *held = &leases->held[i];
-        order[i] = due_of(held);
-        order[i].at_ms = held->ends_ms == 0 ? full_end(leases, held, now_ms) : held->ends_ms;
+        const struct entry *entry = &leases->entry[i];
+        order[i] = timer_of(entry);
+        order[i].at_ms = entry->expiry_ms == 0 ? full_ttl_expiry(leases, entry, now_ms) : entry->expiry_ms;
     }
     pthread_mutex_unlock(&leases->mutex);
-    qsort(order, count, sizeof(*order), compare_due);
+    qsort(order, count, sizeof(*order), compare_timers);
     int64_t *ids = sr_calloc(count + 1, sizeof(*ids));
     for (size_t i = 0; i < count; i++) {
         ids[i] = order[i].id;

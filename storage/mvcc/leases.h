@@ -51,14 +51,14 @@ uint64_t sr_leases_granted(const struct sr_store *store);
 
 /* This node leads now. No lease ends before @from_ms and its whole TTL: renewals that an earlier
  * leader has confirmed are not known here. */
-void sr_leases_lead(struct sr_store *store, uint64_t from_ms);
+void sr_leases_promote(struct sr_store *store, uint64_t from_ms);
 /* How many milliseconds a lease still has. 0: it has run out, and is being ended. */
-uint64_t sr_lease_left(struct sr_store *store, int64_t id, uint64_t now_ms);
-/* Let a lease begin anew, unless it has run out. Returns as sr_lease_left. */
+uint64_t sr_lease_remaining_ms(struct sr_store *store, int64_t id, uint64_t now_ms);
+/* Let a lease begin anew, unless it has run out. Returns as sr_lease_remaining_ms. */
 uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms);
 /* Find up to @max leases that have run out. From now on they cannot be
- * renewed until the next sr_leases_lead. One that is still there after @again_ms is found again. */
-size_t sr_leases_run_out(struct sr_store *store, uint64_t now_ms, uint64_t again_ms,
+ * renewed until the next sr_leases_promote. One that is still there after @retry_ms is found again. */
+size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,
                          struct sr_lease *out, size_t max);
 /* Get the ids of all leases, those that end soonest first, as far as this node knows. Free the
  * result with sr_free. */

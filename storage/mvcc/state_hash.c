@@ -89,11 +89,11 @@ void sr_statehash_part(struct sr_statehash *hash, uint8_t event, struct sr_bytes
     update(hash, record.data, record.size);
 }
 
-void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease, bool ended)
+void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease, bool revoked)
 {
     uint8_t event[1 + 1 + 3 * 8];
     event[0] = EVENT_LEASE;
-    event[1] = ended;
+    event[1] = revoked;
     sr_put_u64(event + 2, (uint64_t)lease->id);
     sr_put_u64(event + 10, (uint64_t)lease->ttl);
     sr_put_u64(event + 18, lease->number);

@@ -30,8 +30,8 @@ void sr_statehash_compaction(struct sr_statehash *hash, int64_t compact_revision
 /* Add a change of a part. @event is from the part's row (storage/mvcc/part.h), @record is the new
  * packed record. */
 void sr_statehash_part(struct sr_statehash *hash, uint8_t event, struct sr_bytes record);
-/* Add that @lease was granted, or has @ended. */
-void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease, bool ended);
+/* Add that @lease was granted, or has @revoked. */
+void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease, bool revoked);
 /* SR_CRYPTO. */
 int sr_statehash_end(struct sr_statehash *hash, uint8_t ret_hash[SR_STATE_HASH_BYTES],
                      struct sr_err *err);

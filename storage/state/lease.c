@@ -13,12 +13,12 @@
 
 enum { GRANT_RESPONSE_ID = 2, GRANT_RESPONSE_TTL = 3 };
 
-static int hash_lease(struct sr_change *change, const struct sr_lease *lease, bool ended,
+static int hash_lease(struct sr_change *change, const struct sr_lease *lease, bool revoked,
                       struct sr_err *err)
 {
     struct sr_state *state = &change->store->apply;
     sr_statehash_begin(change->hash, state->hash, state->revision);
-    sr_statehash_lease(change->hash, lease, ended);
+    sr_statehash_lease(change->hash, lease, revoked);
     return sr_statehash_end(change->hash, state->hash, err);
 }
 
@@ -51,7 +51,7 @@ static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest
     return hash_lease(change, &lease, false, err);
 }
 
-static int end_lease(struct sr_change *change, const struct sr_lease *lease, struct sr_err *err)
+static int revoke_lease(struct sr_change *change, const struct sr_lease *lease, struct sr_err *err)
 {
     struct sr_lease_search search = {.lease = lease->id};
     int status = sr_lease_search_go_on(&search, change->view, SIZE_MAX, err);
@@ -88,7 +88,7 @@ int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *want
             return SR_OK;
         }
         sr_count(&store->metrics.leases_revoked, 1);
-        return end_lease(change, &lease, err);
+        return revoke_lease(change, &lease, err);
     }
     const Strongroom__LeaseExpiry *expire = wanted->expire;
     if (expire->term != term || !sr_lease_find(store, expire->id, &lease) ||
@@ -96,5 +96,5 @@ int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *want
         return SR_OK;
     }
     sr_count(&store->metrics.leases_expired, 1);
-    return end_lease(change, &lease, err);
+    return revoke_lease(change, &lease, err);
 }

@@ -16,18 +16,18 @@ enum { RESPONSE_ID = 2, RESPONSE_TTL = 3, RESPONSE_GRANTED_TTL = 4, RESPONSE_KEY
 struct sr_lease_read {
     struct sr_lease_search search;
     bool with_keys;
-    uint64_t left_ms;
+    uint64_t remaining_ms;
     struct sr_lease lease; /* id 0: there is none */
     int64_t revision;
 };
 
-struct sr_lease_read *sr_lease_read_new(int64_t id, bool with_keys, uint64_t left_ms)
+struct sr_lease_read *sr_lease_read_new(int64_t id, bool with_keys, uint64_t remaining_ms)
 {
     struct sr_lease_read *read = sr_zalloc(sizeof(*read));
     read->search.lease = id;
     read->search.omits_hidden = true;
     read->with_keys = with_keys;
-    read->left_ms = left_ms;
+    read->remaining_ms = remaining_ms;
     return read;
 }
 
@@ -61,7 +61,7 @@ void sr_lease_read_pack(const struct sr_lease_read *read, struct sr_buf *body)
     int64_t ttl = -1;
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_ID), read->search.lease);
     if (read->lease.id != 0) {
-        ttl = read->left_ms == SR_LEASE_UNKNOWN ? read->lease.ttl : (int64_t)(read->left_ms / 1000);
+        ttl = read->remaining_ms == SR_LEASE_UNKNOWN ? read->lease.ttl : (int64_t)(read->remaining_ms / 1000);
     }
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_TTL), ttl);
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_GRANTED_TTL), read->lease.ttl);

@@ -12,8 +12,8 @@
 
 struct sr_lease_read;
 
-/* @left_ms: as the leader said (sr_lease_left). */
-struct sr_lease_read *sr_lease_read_new(int64_t id, bool with_keys, uint64_t left_ms);
+/* @remaining_ms: as the leader said (sr_lease_remaining_ms). */
+struct sr_lease_read *sr_lease_read_new(int64_t id, bool with_keys, uint64_t remaining_ms);
 void sr_lease_read_free(struct sr_lease_read *read); /* NULL is fine */
 /* Look at about @work_max more names. SR_OK: finished. SR_AGAIN: call again with a new view.
  * Anything else: the store failed. */

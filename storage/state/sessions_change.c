@@ -16,14 +16,14 @@
 
 /* ---- Sessions ---- */
 
-/* End the sessions that @is_over says. Returns whether there were any. */
-static bool end_sessions(Strongroom__SessionsRecord *record,
-                         bool (*is_over)(const Strongroom__SessionRecord *session, const void *arg),
+/* End the sessions that @is_expired says. Returns whether there were any. */
+static bool remove_sessions(Strongroom__SessionsRecord *record,
+                         bool (*is_expired)(const Strongroom__SessionRecord *session, const void *arg),
                          const void *arg)
 {
     size_t kept = 0;
     for (size_t i = 0; i < record->n_sessions; i++) {
-        if (!is_over(record->sessions[i], arg)) {
+        if (!is_expired(record->sessions[i], arg)) {
             record->sessions[kept++] = record->sessions[i];
         }
     }
@@ -37,7 +37,7 @@ static bool is_of_user(const Strongroom__SessionRecord *session, const void *arg
     return arg == NULL || strcmp(session->user, arg) == 0;
 }
 
-struct moment {
+struct expiry_check {
     const Strongroom__LoginRules *rules;
     uint64_t date_ms;
 };
@@ -47,13 +47,13 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-static bool is_long_over(const Strongroom__SessionRecord *session, const void *arg)
+static bool is_long_expired(const Strongroom__SessionRecord *session, const void *arg)
 {
-    const struct moment *moment = arg;
-    uint64_t idle_ms = time_since(session->used_ms, moment->date_ms);
-    uint64_t age_ms = time_since(session->login_ms, moment->date_ms);
-    return idle_ms > moment->rules->token_idle_ms + DAY_MS ||
-           age_ms > moment->rules->token_age_ms + DAY_MS;
+    const struct expiry_check *expiry_check = arg;
+    uint64_t idle_ms = time_since(session->used_ms, expiry_check->date_ms);
+    uint64_t age_ms = time_since(session->login_ms, expiry_check->date_ms);
+    return idle_ms > expiry_check->rules->token_idle_ms + DAY_MS ||
+           age_ms > expiry_check->rules->token_age_ms + DAY_MS;
 }
 
 /* Make room for one more session of @user. The oldest are first. */
@@ -110,8 +110,8 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsReco
     }
     if (users->rules != NULL) {
         uint64_t earliest_ms = time_since(login->clock_lead_ms, date_ms);
-        (void)end_sessions(record, is_long_over,
-                           &(struct moment){.rules = users->rules, .date_ms = earliest_ms});
+        (void)remove_sessions(record, is_long_expired,
+                           &(struct expiry_check){.rules = users->rules, .date_ms = earliest_ms});
     }
     make_room(record, login->user);
     Strongroom__SessionRecord *session = sr_arena_alloc(arena, sizeof(*session));
@@ -175,9 +175,9 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionsRecord *rec
     }
     size_t at = find_failed(record, user);
     uint32_t count = at < record->n_failed ? record->failed[at]->count : 0;
-    bool is_over = at < record->n_failed &&
+    bool is_expired = at < record->n_failed &&
                    time_since(record->failed[at]->last_ms, date_ms) > rules->lockout_ms;
-    if (count >= rules->attempts_max && !is_over) {
+    if (count >= rules->attempts_max && !is_expired) {
         return false;
     }
     (void)forget_failed(record, user);
@@ -188,7 +188,7 @@ static bool count_failed(struct sr_arena *arena, Strongroom__SessionsRecord *rec
     sr_check(failed != NULL);
     strongroom__failed_logins__init(failed);
     failed->user = user;
-    failed->count = is_over ? 1 : count + 1;
+    failed->count = is_expired ? 1 : count + 1;
     failed->last_ms = date_ms;
     record->failed =
         sr_users_insert(arena, record->failed, record->n_failed, record->n_failed, failed);
@@ -221,7 +221,7 @@ enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__Session
     bool changed = false;
     switch (change->change_case) {
     case STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE:
-        changed = end_sessions(record, is_of_user, NULL);
+        changed = remove_sessions(record, is_of_user, NULL);
         break;
     case STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN:
         error = log_in(arena, record, users, change->login, date_ms);
@@ -243,7 +243,7 @@ enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__Session
         break;
     }
     if (user != NULL) {
-        changed = end_sessions(record, is_of_user, user);
+        changed = remove_sessions(record, is_of_user, user);
         changed = forget_failed(record, user) || changed;
     }
     record->epoch += changed;

@@ -11,7 +11,7 @@ target_link_libraries(simulation PUBLIC sr_api sr_controller sr_config sr_consen
     sr_raftlog sr_proto strongroom_options)
 # member_hooks.c has these.
 foreach(function sr_clock_monotonic_ns sr_clock_wall_ms sr_random_bytes sr_view_open
-        sr_store_revision sr_lease_find sr_leases_run_out)
+        sr_store_revision sr_lease_find sr_leases_find_expired)
     target_link_options(simulation INTERFACE -Wl,--wrap=${function})
 endforeach()
 add_executable(simulate simulate.c)

@@ -96,11 +96,11 @@ WRAP(bool, sr_lease_find, (const struct sr_store *store, int64_t id, struct sr_l
 /* ---- Protocol steps ---- */
 
 /* The leader proposes the expiry of each lease that this returns. */
-WRAP(size_t, sr_leases_run_out,
+WRAP(size_t, sr_leases_find_expired,
      (struct sr_store * store, uint64_t now_ms, uint64_t again_ms, struct sr_lease *out,
       size_t max))
 {
-    size_t count = __real_sr_leases_run_out(store, now_ms, again_ms, out, max);
+    size_t count = __real_sr_leases_find_expired(store, now_ms, again_ms, out, max);
     for (size_t i = 0; i < count; i++) {
         leases_expiring(current_world, out[i].id);
     }

@@ -27,12 +27,12 @@ void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal)
         core->env.proposal_done(core->env.arg, proposal);
         return;
     }
-    core->leases_ending--;
+    core->leases_expiring--;
     sr_proposal_free(proposal);
 }
 
 /* Nobody waits for the answer. */
-static void end_lease(struct sr_core *core, const struct sr_lease *lease)
+static void expire_lease(struct sr_core *core, const struct sr_lease *lease)
 {
     Strongroom__LeaseExpiry expiry = STRONGROOM__LEASE_EXPIRY__INIT;
     expiry.id = lease->id;
@@ -42,13 +42,13 @@ static void end_lease(struct sr_core *core, const struct sr_lease *lease)
     change.change_case = STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE;
     change.expire = &expiry;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.sequence = ++core->leases_ended;
+    command.sequence = ++core->leases_expired;
     command.wall_ms = core->env.wall_ms(core->env.arg);
     command.operation_case = STRONGROOM__COMMAND__OPERATION_LEASE;
     command.lease = &change;
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     sr_check(sr_command_pack(&command, &proposal->command) == SR_API_NONE);
-    core->leases_ending++;
+    core->leases_expiring++;
     sr_core_propose(core, proposal);
 }
 
@@ -61,13 +61,13 @@ void sr_core_leases_tick(struct sr_core *core)
     }
     size_t count = 0;
     do {
-        size_t room = core->leases_ending < SR_LEASES_ENDED_MAX
-                          ? SR_LEASES_ENDED_MAX - core->leases_ending
+        size_t room = core->leases_expiring < SR_LEASES_EXPIRED_MAX
+                          ? SR_LEASES_EXPIRED_MAX - core->leases_expiring
                           : 0;
         room = room < 64 ? room : 64;
-        count = sr_leases_run_out(store, core->now_ms, AGAIN_MS, found, room);
+        count = sr_leases_find_expired(store, core->now_ms, AGAIN_MS, found, room);
         for (size_t i = 0; i < count; i++) {
-            end_lease(core, &found[i]);
+            expire_lease(core, &found[i]);
         }
     } while (count == 64);
 }
@@ -75,7 +75,7 @@ void sr_core_leases_tick(struct sr_core *core)
 void sr_core_leases_lead(struct sr_core *core)
 {
     if (core->options.store != NULL && sr_core_guarded(core, SR_GUARD_LEASES)) {
-        sr_leases_lead(core->options.store, core->now_ms + core->options.election_timeout_ms);
+        sr_leases_promote(core->options.store, core->now_ms + core->options.election_timeout_ms);
     }
 }
 
@@ -87,7 +87,7 @@ static uint64_t query_lease(struct sr_core *core, int64_t id, bool renews)
     }
     sr_count(&core->metrics->leases_renewed, renews);
     return renews ? sr_lease_renew(store, id, core->now_ms)
-                  : sr_lease_left(store, id, core->now_ms);
+                  : sr_lease_remaining_ms(store, id, core->now_ms);
 }
 
 /* ---- questions of this node's clients ---- */

@@ -357,8 +357,8 @@ struct sr_core {
 
     struct sr_core_batches batches;
     struct sr_core_reads reads;
-    uint64_t leases_ended; /* proposals to end one, ever */
-    size_t leases_ending;  /* those that are not settled yet */
+    uint64_t leases_expired; /* proposals to end one, ever */
+    size_t leases_expiring;  /* those that are not settled yet */
     struct sr_core_applies applies;
     struct sr_core_changes changes;
     struct sr_core_snapshots snapshots;

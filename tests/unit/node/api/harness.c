@@ -552,7 +552,7 @@ static void answer_all_reads(struct world *world, enum sr_api_error error, int t
         for (size_t i = 0; i < read->lease_count; i++) {
             read->leases[i].left_ms =
                 read->renews ? sr_lease_renew(world->store, read->leases[i].id, consensus.now_ms)
-                             : sr_lease_left(world->store, read->leases[i].id, consensus.now_ms);
+                             : sr_lease_remaining_ms(world->store, read->leases[i].id, consensus.now_ms);
         }
         read->index = world->index;
         sr_origins_complete_read(&world->origins, read, error);

@@ -238,7 +238,7 @@ static void renewals_are_answered_in_order(void **state)
     assert_int_equal(consensus.read_count, asked + 1);
     expect_renewal(stream, 9, 0); /* there is none: the stream goes on */
     expect_renewal(stream, 8, 30);
-    assert_int_equal(sr_lease_left(world->store, 8, 20000), 30000);
+    assert_int_equal(sr_lease_remaining_ms(world->store, 8, 20000), 30000);
     /* The client closes its side before the last answer. */
     assert_true(renew_more(world, stream, 7));
     call_half_close(world, stream);
@@ -256,8 +256,8 @@ static void a_lease_that_has_run_out_is_answered_once_it_is_gone(void **state)
     consensus.now_ms = 1000;
     grant(world, 7, 60);
     grant(world, 8, 90);
-    assert_int_equal(sr_leases_run_out(world->store, 1000, 1000, &found, 1), 0);
-    assert_int_equal(sr_leases_run_out(world->store, 61000, 1000, &found, 1), 1);
+    assert_int_equal(sr_leases_find_expired(world->store, 1000, 1000, &found, 1), 0);
+    assert_int_equal(sr_leases_find_expired(world->store, 61000, 1000, &found, 1), 1);
     consensus.now_ms = 61000;
     struct test_call *stream = renew(world, 7);
     assert_true(renew_more(world, stream, 8));
@@ -273,7 +273,7 @@ static void a_lease_that_has_run_out_is_answered_once_it_is_gone(void **state)
     answer_renewals(world);
     expect_renewal(stream, 8, 90);
     /* If it cannot be ended, the client hears that nothing is known. */
-    assert_int_equal(sr_leases_run_out(world->store, 999000, 1000, &found, 1), 1);
+    assert_int_equal(sr_leases_find_expired(world->store, 999000, 1000, &found, 1), 1);
     consensus.now_ms = 999000;
     assert_true(renew_more(world, stream, 8));
     answer_renewals(world);

@@ -143,22 +143,22 @@ static void leases_run_out_by_the_clock_of_the_leader(void **state)
     struct sr_lease found[4];
     applied(fixture, grant(1, 10));
     applied(fixture, grant(2, 20));
-    assert_int_equal(sr_lease_left(store, 3, 1000), SR_LEASE_UNKNOWN);
-    sr_leases_lead(store, 5000);
+    assert_int_equal(sr_lease_remaining_ms(store, 3, 1000), SR_LEASE_UNKNOWN);
+    sr_leases_promote(store, 5000);
     applied(fixture, grant(3, 10)); /* begins when it is seen first, but not before 5000 */
-    assert_int_equal(sr_leases_run_out(store, 4000, 100, found, 4), 0);
-    assert_int_equal(sr_lease_left(store, 1, 5000), 10000);
+    assert_int_equal(sr_leases_find_expired(store, 4000, 100, found, 4), 0);
+    assert_int_equal(sr_lease_remaining_ms(store, 1, 5000), 10000);
     assert_int_equal(sr_lease_renew(store, 1, 14999), 10000);
-    assert_int_equal(sr_leases_run_out(store, 14999, 100, found, 4), 0);
-    assert_int_equal(sr_leases_run_out(store, 15000, 100, found, 4), 1);
+    assert_int_equal(sr_leases_find_expired(store, 14999, 100, found, 4), 0);
+    assert_int_equal(sr_leases_find_expired(store, 15000, 100, found, 4), 1);
     assert_int_equal(found[0].id, 3);
     /* It is being ended: too late, and it is found again if that fails. */
     assert_int_equal(sr_lease_renew(store, 3, 15000), 0);
-    assert_int_equal(sr_leases_run_out(store, 15099, 100, found, 4), 0);
-    assert_int_equal(sr_leases_run_out(store, 15100, 100, found, 4), 1);
-    assert_int_equal(sr_leases_run_out(store, 99000, 100, found, 2), 2);
+    assert_int_equal(sr_leases_find_expired(store, 15099, 100, found, 4), 0);
+    assert_int_equal(sr_leases_find_expired(store, 15100, 100, found, 4), 1);
+    assert_int_equal(sr_leases_find_expired(store, 99000, 100, found, 2), 2);
     size_t count = 0;
-    sr_leases_lead(store, 100000);
+    sr_leases_promote(store, 100000);
     assert_int_equal(sr_lease_renew(store, 3, 100000), 10000);
     int64_t *ids = sr_leases_list(store, 100000, &count);
     assert_int_equal(count, 3);
@@ -176,13 +176,13 @@ static void no_lease_is_lost_among_many(void **state)
     enum { IDS = 600 };
     uint64_t ends_ms[IDS + 1] = {0}; /* 0: it is not there */
     uint64_t seed = 77;
-    sr_leases_lead(store, 1);
+    sr_leases_promote(store, 1);
     for (uint64_t now_ms = 1; now_ms < 2000000; now_ms += 100 + fixture_random(&seed) % 900) {
         int64_t id = 1 + (int64_t)(fixture_random(&seed) % IDS);
         if (ends_ms[id] == 0) {
             int64_t ttl = 2 + (int64_t)(fixture_random(&seed) % 500);
             applied(fixture, grant(id, ttl));
-            assert_int_equal(sr_lease_left(store, id, now_ms), (uint64_t)ttl * 1000);
+            assert_int_equal(sr_lease_remaining_ms(store, id, now_ms), (uint64_t)ttl * 1000);
             ends_ms[id] = now_ms + (uint64_t)ttl * 1000;
         } else if (fixture_random(&seed) % 2 == 0) {
             ends_ms[id] = now_ms + sr_lease_renew(store, id, now_ms);
@@ -193,7 +193,7 @@ static void no_lease_is_lost_among_many(void **state)
         struct sr_lease found[8];
         size_t count = 0;
         do {
-            count = sr_leases_run_out(store, now_ms, 1000000000, found, 8);
+            count = sr_leases_find_expired(store, now_ms, 1000000000, found, 8);
             for (size_t i = 0; i < count; i++) {
                 assert_true(ends_ms[found[i].id] != 0 && ends_ms[found[i].id] <= now_ms);
                 ends_ms[found[i].id] = 0;
@@ -266,14 +266,14 @@ static void a_hundred_thousand_leases_are_no_burden(void **state)
     assert_int_equal(sr_lease_count(fixture->store), COUNT);
     assert_string_equal(keys_of(fixture, 7919, 10), "key of 1 ");
     start_ns = sr_clock_monotonic_ns();
-    sr_leases_lead(fixture->store, 1);
+    sr_leases_promote(fixture->store, 1);
     for (int64_t i = 1; i <= COUNT; i++) {
         assert_int_equal(sr_lease_renew(fixture->store, i * 7919, 1000), 60000);
     }
     double renewed_s = seconds_since(start_ns);
-    assert_int_equal(sr_leases_run_out(fixture->store, 60999, 1000, found, COUNT), 0);
+    assert_int_equal(sr_leases_find_expired(fixture->store, 60999, 1000, found, COUNT), 0);
     start_ns = sr_clock_monotonic_ns();
-    assert_int_equal(sr_leases_run_out(fixture->store, 61000, 1000, found, COUNT + 1), COUNT);
+    assert_int_equal(sr_leases_find_expired(fixture->store, 61000, 1000, found, COUNT + 1), COUNT);
     double found_s = seconds_since(start_ns);
     start_ns = sr_clock_monotonic_ns();
     apply_many(fixture, COUNT, expire_one);
