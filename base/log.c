@@ -199,7 +199,7 @@ static void write_list(struct sr_mail *list)
 }
 
 /* Past the queue, which may still be full. */
-static bool tell_dropped(uint64_t count)
+static bool report_dropped(uint64_t count)
 {
     struct sr_log_line line;
     char text[24];
@@ -212,14 +212,14 @@ static bool tell_dropped(uint64_t count)
 
 static void *write_queue(void *arg)
 {
-    uint64_t told = 0;
+    uint64_t reported = 0;
     (void)arg;
     for (;;) {
         sr_mailbox_wait(&queue, -1);
         write_list(sr_mailbox_take(&queue));
         uint64_t now = sr_log_dropped();
-        if (now != told && tell_dropped(now - told)) {
-            told = now;
+        if (now != reported && report_dropped(now - reported)) {
+            reported = now;
         }
     }
     return NULL;

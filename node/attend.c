@@ -25,7 +25,7 @@ void sr_node_ask_reload(struct sr_node *node)
     sem_post(&node->wake);
 }
 
-void sr_node_note(struct sr_node *node, const char *operation, const char *text)
+void sr_node_audit(struct sr_node *node, const char *operation, const char *text)
 {
     char now[SR_UNRECORDED_TIME_BYTES];
     char detail[1024];

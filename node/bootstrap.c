@@ -141,11 +141,11 @@ static void report_existing_cluster(struct bootstrap *bootstrap)
 {
     char text[TEXT_BYTES];
     (void)snprintf(text, sizeof(text),
-                   "data_dir is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_ADVICE,
+                   "data_dir is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_HINT,
                    bootstrap->durable.cluster_id);
     if (set_status(bootstrap, text)) {
         sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a cluster exists",
-               "cluster=%016" PRIx64 " data_dir=%s advice=\"" SR_BOOTSTRAP_ADVICE "\"",
+               "cluster=%016" PRIx64 " data_dir=%s advice=\"" SR_BOOTSTRAP_HINT "\"",
                bootstrap->durable.cluster_id, bootstrap->config->data_dir);
     }
 }

@@ -10,7 +10,7 @@
 
 #include "node/config/config.h"
 
-#define SR_BOOTSTRAP_ADVICE                                                                        \
+#define SR_BOOTSTRAP_HINT                                                                        \
     "if this node's volume is not mounted, stop the node and mount it; if its data is lost or it " \
     "is new to the cluster, stop it and run strongroom rebuild; if the cluster has no quorum, "    \
     "see docs/operations/bootstrap.md, and delete no data on other members"

@@ -143,26 +143,26 @@ static int parse_arguments(int argc, char **argv, struct arguments *arguments)
 static int exit_code(const char *what, const struct sr_err *err)
 {
     int code = EXIT_FAILED;
-    const char *advice = NULL;
+    const char *hint = NULL;
     if (err->status == SR_REMOVED) {
         code = EXIT_REMOVED;
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_DAMAGED;
-        advice = "the data of this node is damaged: rebuild it from its peers with strongroom "
+        hint = "the data of this node is damaged: rebuild it from its peers with strongroom "
                  "rebuild, which keeps the old data aside";
     } else if (err->status == SR_DIVERGED) {
         code = EXIT_DIVERGED;
-        advice = "do not rebuild this node and delete nothing, its data may be the last copy: stop "
+        hint = "do not rebuild this node and delete nothing, its data may be the last copy: stop "
                  "the others, and see docs/operations/diverged.md";
     } else if (err->status == SR_IO) {
         code = EXIT_DISK;
-        advice = "see to the disk before starting this node again";
+        hint = "see to the disk before starting this node again";
     }
-    if (advice == NULL) {
+    if (hint == NULL) {
         sr_log(SR_LOG_FATAL, "node", what, "reason=\"%s\" exit_code=%d", err->text, code);
     } else {
         sr_log(SR_LOG_FATAL, "node", what, "reason=\"%s\" advice=\"%s\" exit_code=%d", err->text,
-               advice, code);
+               hint, code);
     }
     return code;
 }

@@ -164,7 +164,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .on_snapshot_needed = on_snapshot_needed,
         .arg = node,
     };
-    sr_initial_members_tell(config, members, &options);
+    sr_initial_members_to_options(config, members, &options);
     int status = sr_consensus_start(&options, &node->consensus, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "consensus");

@@ -88,7 +88,7 @@ void sr_node_configure_services(struct sr_node *node, struct sr_service_context 
 void sr_node_attend(struct sr_node *node);
 /* Have the audit record what has just happened. A failure is only logged: it must not keep a
  * certificate from being revoked. Blocks; any thread but a loop. */
-void sr_node_note(struct sr_node *node, const char *operation, const char *text);
+void sr_node_audit(struct sr_node *node, const char *operation, const char *text);
 
 /* ---- trust.c ---- */
 

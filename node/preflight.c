@@ -115,7 +115,7 @@ static int check_bootstrap(struct sr_config *config, struct sr_err *err)
     if (status == SR_OK && state.cluster_id != 0 &&
         state.cluster_id != sr_bootstrap_cluster_id(config->cluster.id, &state.initial)) {
         return sr_err_set(err, SR_REJECTED,
-                          "it is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_ADVICE,
+                          "it is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_HINT,
                           state.cluster_id);
     }
     return status == SR_OK ? SR_NOT_FOUND : status;

@@ -156,7 +156,7 @@ static const char *join_names(const struct sr_settings *settings, char out[LIST_
     return out;
 }
 
-static void tell(int status, const struct sr_config_changes *changes, const struct sr_err *err)
+static void report_result(int status, const struct sr_config_changes *changes, const struct sr_err *err)
 {
     char taken[LIST_BYTES];
     char left[LIST_BYTES];
@@ -184,10 +184,10 @@ int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, stru
     if (status != SR_OK) {
         changes->taken.count = changes->need_restart.count = 0;
     }
-    tell(status, changes, err);
+    report_result(status, changes, err);
     if (changes->taken.count > 0) {
         char names[LIST_BYTES];
-        sr_node_note(node, "node.reload", join_names(&changes->taken, names));
+        sr_node_audit(node, "node.reload", join_names(&changes->taken, names));
     }
     sr_renewal_unload(prepared.bundles);
     sr_backups_discard(prepared.backups);

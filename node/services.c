@@ -157,7 +157,7 @@ static void describe_services(struct sr_node *node, struct sr_service_context *r
         .rotate_key = change_key,
         .defragment = &node->defragment,
         .page = make_page,
-        .ask_stop = ask_stop,
+        .request_stop = ask_stop,
         .reload = reload,
         .seal = seal,
         .sealing = sr_seal_flag(),

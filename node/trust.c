@@ -34,7 +34,7 @@ static void put_field(struct sr_buf *text, const char *name, const char *value)
     sr_buf_append(text, value, strlen(value));
 }
 
-static void note_bundle(void *node, enum sr_port port, const struct sr_tls_bundle *bundle)
+static void audit_bundle(void *node, enum sr_port port, const struct sr_tls_bundle *bundle)
 {
     Strongroom__V1__TlsPort what = STRONGROOM__V1__TLS_PORT__INIT;
     struct sr_buf text = {0};
@@ -50,7 +50,7 @@ static void note_bundle(void *node, enum sr_port port, const struct sr_tls_bundl
         put_field(&text, " ca=", what.cas[i]->sha256);
     }
     sr_buf_append(&text, "", 1);
-    sr_node_note(node, "node.certificates", (const char *)text.data);
+    sr_node_audit(node, "node.certificates", (const char *)text.data);
     sr_buf_close(&text);
     sr_arena_close(&arena);
 }
@@ -63,6 +63,6 @@ static int renew_admin(void *arg, struct sr_tls_bundle *bundle, struct sr_err *e
 void sr_node_watch_trust(struct sr_node *node)
 {
     struct sr_certificates_owner owner = {
-        .renew_admin = renew_admin, .on_taken = note_bundle, .arg = node};
+        .renew_admin = renew_admin, .on_taken = audit_bundle, .arg = node};
     sr_certificates_start(node->certificates, &owner);
 }

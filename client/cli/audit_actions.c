@@ -45,7 +45,7 @@ int audit_fail(const struct audit *audit)
 }
 
 /* Print for people what @copy has, and return the same for programs. */
-static json_t *tell_copy(const struct sr_audit_copy *copy)
+static json_t *print_copy(const struct sr_audit_copy *copy)
 {
     const struct sr_audit_proof *proof = &copy->proof;
     uint64_t first = proof->mark.base.number + 1;
@@ -76,7 +76,7 @@ static json_t *tell_copy(const struct sr_audit_copy *copy)
                      signer, "anchored_until", (json_int_t)copy->confirmed);
 }
 
-static void tell_policy(const char *title, const json_t *policy)
+static void print_policy(const char *title, const json_t *policy)
 {
     const json_t *list = json_object_get(policy, "reads");
     size_t size = json_dumpb(list, NULL, 0, 0);
@@ -93,7 +93,7 @@ static void tell_policy(const char *title, const json_t *policy)
 
 /* ---- Who has signed ---- */
 
-static bool is_by_key(const struct sr_audit_proof *proof, const uint8_t key[SR_SIGNING_BYTES])
+static bool is_signed_by(const struct sr_audit_proof *proof, const uint8_t key[SR_SIGNING_BYTES])
 {
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     sr_fingerprint(key, fingerprint);
@@ -101,14 +101,14 @@ static bool is_by_key(const struct sr_audit_proof *proof, const uint8_t key[SR_S
 }
 
 /* Why the signer of the file @copy is not to be trusted. NULL: nothing speaks against it. */
-static const char *doubt_signer(const struct audit *audit, const struct sr_audit_copy *copy)
+static const char *check_signer_trust(const struct audit *audit, const struct sr_audit_copy *copy)
 {
     const struct audit_log *log = &audit->log;
     const struct sr_audit_proof *proof = &copy->proof;
     const struct sr_audit_copy *last = log->copies[log->count - 1];
     bool signs_manifests = false;
     for (size_t at = 0; at < log->signers.size; at += SR_SIGNING_BYTES) {
-        signs_manifests = signs_manifests || is_by_key(proof, log->signers.data + at);
+        signs_manifests = signs_manifests || is_signed_by(proof, log->signers.data + at);
     }
     if (signs_manifests && proof->head.number > log->newest_anchor &&
         !sr_audit_proof_is_by(proof, log->newest_signer)) {
@@ -120,7 +120,7 @@ static const char *doubt_signer(const struct audit *audit, const struct sr_audit
                    : "its signer is not that of --signed-by, nor a successor";
     }
     if (last->is_current) {
-        return is_by_key(&last->proof, proof->signer)
+        return is_signed_by(&last->proof, proof->signer)
                    ? NULL
                    : "these nodes never signed with its key; after a restore, use --signed-by";
     }
@@ -139,10 +139,10 @@ static int check_signers(struct audit *audit)
         audit->file_count == 0 && audit->signed_by != NULL ? log->count : (size_t)audit->file_count;
     for (size_t i = 0; i < count; i++) {
         const struct sr_audit_copy *copy = log->copies[i];
-        const char *doubt = doubt_signer(audit, copy);
-        if (doubt != NULL) {
+        const char *error = check_signer_trust(audit, copy);
+        if (error != NULL) {
             return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the proof: foreign: %s", copy->name,
-                              doubt);
+                              error);
         }
         if (last->is_current && copy->proof.head.number <= last->proof.mark.base.number) {
             return sr_err_set(&audit->err, SR_CORRUPT,
@@ -189,12 +189,12 @@ int audit_show_status(struct audit *audit)
     if (status != SR_OK && status != SR_NOT_FOUND) {
         return audit_fail(audit);
     }
-    tell_policy("audit", log->policy);
+    print_policy("audit", log->policy);
     if (!json_equal(log->policy, log->configured)) {
-        tell_policy("in this node's configuration", log->configured);
+        print_policy("in this node's configuration", log->configured);
     }
     output_result(json_pack("{sO sO so?}", "policy", log->policy, "configured", log->configured,
-                            "log", status == SR_OK ? tell_copy(log->copies[0]) : NULL),
+                            "log", status == SR_OK ? print_copy(log->copies[0]) : NULL),
                   "");
     return EXIT_DONE;
 }
@@ -254,7 +254,7 @@ int audit_export(struct audit *audit)
         (void)unlink(path);
         return audit_fail(audit);
     }
-    output_result(tell_copy(log->copies[0]), "written to %s\n", path);
+    output_result(print_copy(log->copies[0]), "written to %s\n", path);
     return EXIT_DONE;
 }
 
@@ -280,7 +280,7 @@ int audit_verify(struct audit *audit)
     }
     json_t *copies = json_array();
     for (size_t i = 0; i < log->count; i++) {
-        json_array_append_new(copies, tell_copy(log->copies[i]));
+        json_array_append_new(copies, print_copy(log->copies[i]));
     }
     output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreached) == 0, "copies",
                             copies, "not_verified", log->unreached),

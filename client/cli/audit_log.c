@@ -204,10 +204,10 @@ static int add_manifest(struct audit_log *log, const char *path, struct sr_err *
         status = sr_manifest_open((struct sr_bytes){file.data, file.size},
                                   &(struct sr_manifest_expect){0}, &manifest, err);
     }
-    if (status == SR_OK && manifest->said->audit_until > 0) {
-        struct sr_audit_anchor anchor = {.link.number = manifest->said->audit_until,
-                                         .time_ms = manifest->said->ended_ms + CLOCKS_APART_MS};
-        memcpy(anchor.link.hash, manifest->said->audit_hash.data, SR_AUDIT_HASH_BYTES);
+    if (status == SR_OK && manifest->body->audit_until > 0) {
+        struct sr_audit_anchor anchor = {.link.number = manifest->body->audit_until,
+                                         .time_ms = manifest->body->ended_ms + CLOCKS_APART_MS};
+        memcpy(anchor.link.hash, manifest->body->audit_hash.data, SR_AUDIT_HASH_BYTES);
         sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
         if (anchor.link.number > log->newest_anchor) {
             log->newest_anchor = anchor.link.number;

@@ -44,7 +44,7 @@ int command_audit(int argc, char **argv);
 int command_lease(int argc, char **argv);
 int command_lock(int argc, char **argv);
 int command_erase(int argc, char **argv);
-int command_evidence(int argc, char **argv);
+int command_report(int argc, char **argv);
 int command_export(int argc, char **argv);
 int command_role(int argc, char **argv);
 int command_auth(int argc, char **argv);

@@ -166,7 +166,7 @@ static void catch_signals(void)
 
 static void print_result(const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *body = &result->said;
+    const Strongroom__Proof *body = &result->body;
     output_result(NULL, "snapshot       %" PRIu64 " of cluster %016" PRIx64 ", target %s\n",
                   body->sequence, body->cluster_id, body->target);
     if (result->fingerprint[0] != 0) {
@@ -202,7 +202,7 @@ static int upload_result(struct restore_test *restore_test, const struct sr_rest
         return status;
     }
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_test_result_name(result->said.cluster_id, result->said.sequence, name);
+    sr_test_result_name(result->body.cluster_id, result->body.sequence, name);
     output_result(NULL, "result         %s\n", name);
     return SR_OK;
 }
@@ -212,7 +212,7 @@ static int report_outcome(struct restore_test *restore_test, const struct sr_res
     print_result(result);
     int status = upload_result(restore_test, result);
     (void)fflush(stdout);
-    if (!result->said.good) {
+    if (!result->body.good) {
         output_failure("strongroom drill", EXIT_FAILED,
                        "ship a new snapshot with `strongroom snapshot now`, and drill again",
                        "IT CANNOT BE RESTORED: %s", result->reason);
@@ -221,7 +221,7 @@ static int report_outcome(struct restore_test *restore_test, const struct sr_res
         output_failure("strongroom drill", EXIT_FAILED,
                        "get the right to write there, or say --no-proof", "%s", restore_test->err.text);
     }
-    return result->said.good && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
+    return result->body.good && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
 }
 
 static int restore_backup(struct restore_test *restore_test, struct sr_restore_test_result **ret)

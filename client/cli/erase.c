@@ -36,7 +36,7 @@ struct erase {
     struct sr_remote remote;
     char *subject;
     char *reason;
-    bool is_sure;
+    bool assume_yes;
     bool only_status;
     bool cancels;
     bool confirms;
@@ -80,7 +80,7 @@ static int take_option(struct erase *erase, int option)
         erase->reason = optarg;
         return EXIT_DONE;
     case OPTION_YES:
-        erase->is_sure = true;
+        erase->assume_yes = true;
         return EXIT_DONE;
     case OPTION_STATUS:
         erase->only_status = true;
@@ -129,7 +129,7 @@ static int parse_options(int argc, char **argv, struct erase *erase)
 }
 
 /* Earlier answers are gone afterwards. */
-static bool ask_status(struct erase *erase)
+static bool fetch_status(struct erase *erase)
 {
     Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
     sr_arena_reset(&erase->remote.arena);
@@ -146,7 +146,7 @@ static bool ask_status(struct erase *erase)
 /* ---- Erasing ---- */
 
 /* Say what this erasure cannot reach. False: no pattern names the subject. */
-static bool tell_limits(const Strongroom__ErasureRecord *record, const char *subject)
+static bool warn_of_limits(const Strongroom__ErasureRecord *record, const char *subject)
 {
     size_t at = 0;
     while (at < record->n_patterns &&
@@ -188,7 +188,7 @@ static bool is_confirmed(const char *subject)
 }
 
 /* Whether a restore from any target sees the request or cancellation of @key_epoch. */
-static bool targets_have(const Strongroom__V1__ErasureStatusResponse *status, uint32_t key_epoch)
+static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *status, uint32_t key_epoch)
 {
     size_t missing = 0;
     for (size_t i = 0; i < status->n_holders; i++) {
@@ -207,7 +207,7 @@ static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result
     uint64_t until_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_uploaded = false;
-    while (!(is_uploaded = ask_status(erase) && targets_have(erase->status, key_epoch)) &&
+    while (!(is_uploaded = fetch_status(erase) && all_targets_updated(erase->status, key_epoch)) &&
            sr_clock_monotonic_ns() < until_ns) {
         (void)usleep(POLL_MS * 1000);
     }
@@ -231,7 +231,7 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
     uint64_t until_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
-    while (!(is_complete = ask_status(erase) && erase->status->record->completed >= number) &&
+    while (!(is_complete = fetch_status(erase) && erase->status->record->completed >= number) &&
            sr_clock_monotonic_ns() < until_ns) {
         (void)usleep(POLL_MS * 1000);
     }
@@ -251,13 +251,13 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
 
 static int erase_subject(struct erase *erase)
 {
-    if (!erase->cancels && !tell_limits(erase->status->record, erase->subject)) {
+    if (!erase->cancels && !warn_of_limits(erase->status->record, erase->subject)) {
         return output_failure(COMMAND, EXIT_USAGE,
                               "`" COMMAND
                               " --status` prints the patterns. A subject ends with a slash",
                               "no pattern names this subject");
     }
-    if (!erase->cancels && !erase->is_sure && !is_confirmed(erase->subject)) {
+    if (!erase->cancels && !erase->assume_yes && !is_confirmed(erase->subject)) {
         return output_failure(COMMAND, EXIT_USAGE, "confirm it at a terminal, or say --yes",
                               "nothing was erased");
     }
@@ -295,7 +295,7 @@ int command_erase(int argc, char **argv)
     if (code == EXIT_DONE) {
         code = sr_remote_open(&erase.remote, COMMAND);
     }
-    if (code == EXIT_DONE && !ask_status(&erase)) {
+    if (code == EXIT_DONE && !fetch_status(&erase)) {
         code = sr_remote_fail(&erase.remote, &erase.err);
     } else if (code == EXIT_DONE && erase.only_status) {
         erase_print_status(erase.status);

@@ -15,18 +15,18 @@
 static const struct {
     const char *id;
     const char *text;
-    void (*answer)(struct evidence *evidence);
+    void (*answer)(struct report *report);
 } questions[] = {
-    {"encryption", "Is a stolen disk or backup unreadable?", evidence_of_encryption},
-    {"log", "Is the audit log whole?", evidence_of_log},
-    {"record", "Who touched this record?", evidence_of_record},
-    {"restores", "When was a restore last proven, and how long did it take?", evidence_of_restores},
-    {"zones", "What happens if a zone is lost now?", evidence_of_zones},
-    {"keys", "When were keys changed?", evidence_of_keys},
-    {"logins", "Who failed to log in?", evidence_of_logins},
-    {"access", "Who can read what?", evidence_of_access},
-    {"tls", "Which TLS and certificates are in use, and when do they end?", evidence_of_tls},
-    {"erasure", "Who was erased, and is that complete?", evidence_of_erasure},
+    {"encryption", "Is a stolen disk or backup unreadable?", report_encryption},
+    {"log", "Is the audit log whole?", report_audit_log},
+    {"record", "Who touched this record?", report_record_access},
+    {"restores", "When was a restore last proven, and how long did it take?", report_restore_tests},
+    {"zones", "What happens if a zone is lost now?", report_zones},
+    {"keys", "When were keys changed?", report_key_rotation},
+    {"logins", "Who failed to log in?", report_logins},
+    {"access", "Who can read what?", report_permissions},
+    {"tls", "Which TLS and certificates are in use, and when do they end?", report_tls},
+    {"erasure", "Who was erased, and is that complete?", report_erasure},
 };
 
 static void print_help(void)
@@ -49,7 +49,7 @@ static void print_help(void)
         stdout);
 }
 
-static int read_options(struct evidence *evidence, int argc, char **argv)
+static int read_options(struct report *report, int argc, char **argv)
 {
     static const struct option options[] = {{"since", required_argument, NULL, 's'},
                                             {"record", required_argument, NULL, 'r'},
@@ -59,18 +59,18 @@ static int read_options(struct evidence *evidence, int argc, char **argv)
                                             {"help", no_argument, NULL, 'h'},
                                             REMOTE_OPTIONS,
                                             {0}};
-    struct audit_query *query = &evidence->query;
+    struct audit_query *query = &report->query;
     const char *fault = NULL;
     int option = 0;
     output_offer_html();
     while (fault == NULL && (option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || sr_remote_option(&evidence->remote, option, optarg) > EXIT_DONE) {
+        if (option == '?' || sr_remote_option(&report->remote, option, optarg) > EXIT_DONE) {
             return EXIT_USAGE;
         }
         if (option == 'H') {
             output_choose("html");
         } else if (option == 'K') {
-            evidence->key_service = optarg;
+            report->key_service = optarg;
             fault = optarg[0] == 0 ? "--key-service takes a name" : NULL;
         } else if (option == 's' && !sr_rfc3339_parse_bound(optarg, false, &query->since_ms)) {
             fault = "--since takes a time like 2026-01-31T12:00:00Z, or a date";
@@ -87,71 +87,71 @@ static int read_options(struct evidence *evidence, int argc, char **argv)
 }
 
 /* Returns the exit code. */
-static int answer_all(struct evidence *evidence, json_t *answers)
+static int build_sections(struct report *report, json_t *answers)
 {
     int code = EXIT_DONE;
-    evidence_read_audit(evidence);
+    report_read_audit(report);
     for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
         json_array_append_new(answers,
-                              evidence_begin(evidence, questions[i].id, questions[i].text));
-        questions[i].answer(evidence);
-        const char *verdict = json_string_value(json_object_get(evidence->answer, "verdict"));
-        if (strcmp(verdict, "attention") == 0) {
+                              report_begin_section(report, questions[i].id, questions[i].text));
+        questions[i].answer(report);
+        const char *result = json_string_value(json_object_get(report->answer, "verdict"));
+        if (strcmp(result, "attention") == 0) {
             code = EXIT_CONFLICT;
-        } else if (strcmp(verdict, "unknown") == 0 && code == EXIT_DONE) {
+        } else if (strcmp(result, "unknown") == 0 && code == EXIT_DONE) {
             code = EXIT_FAILED;
         }
     }
-    for (size_t i = 0; i < EVIDENCE_TOPICS; i++) {
-        json_decref(evidence->found[i].rows);
+    for (size_t i = 0; i < REPORT_TOPIC_COUNT; i++) {
+        json_decref(report->found[i].rows);
     }
-    audit_log_close(&evidence->log);
+    audit_log_close(&report->log);
     return code;
 }
 
-static int print_report(struct evidence *evidence)
+static int print_report(struct report *report)
 {
-    const Members *members = evidence->members;
-    evidence->nodes = sr_zalloc((members->n_members + 1) * sizeof(*evidence->nodes));
+    const Members *members = report->members;
+    report->nodes = sr_zalloc((members->n_members + 1) * sizeof(*report->nodes));
     for (size_t i = 0; i < members->n_members; i++) {
-        sr_remote_open_like(&evidence->nodes[i], &evidence->remote);
-        sr_remote_redirect(&evidence->nodes[i], members->members[i]->client_urls,
+        sr_remote_open_like(&report->nodes[i], &report->remote);
+        sr_remote_redirect(&report->nodes[i], members->members[i]->client_urls,
                            members->members[i]->n_client_urls);
     }
-    json_t *report = json_pack(
+    json_t *document = json_pack(
         "{so so so so s[]}", "cluster",
         text_json_id(members->header != NULL ? members->header->cluster_id : 0), "version",
-        evidence_text(members->version), "time", evidence_time(evidence->now_ms), "since",
-        evidence_time(evidence->query.since_ms), "answers");
-    int code = answer_all(evidence, json_object_get(report, "answers"));
+        report_json_text(members->version), "time", report_json_time(report->now_ms), "since",
+        report_json_time(report->query.since_ms), "answers");
+    int code = build_sections(report, json_object_get(document, "answers"));
     if (output_is_json()) {
-        output_object(json_incref(report));
+        output_object(json_incref(document));
     } else if (output_is_html()) {
-        evidence_print_html(report);
+        report_print_html(document);
     } else {
-        evidence_print_text(report);
+        report_print_text(document);
     }
-    json_decref(report);
+    json_decref(document);
     for (size_t i = 0; i < members->n_members; i++) {
-        sr_remote_close(&evidence->nodes[i]);
+        sr_remote_close(&report->nodes[i]);
     }
-    sr_free(evidence->nodes);
+    sr_free(report->nodes);
     return fflush(stdout) != 0 || ferror(stdout) ? EXIT_DONE : code; /* then main tells of that */
 }
 
-int command_evidence(int argc, char **argv)
+int command_report(int argc, char **argv)
 {
-    struct evidence evidence = {.now_ms = sr_clock_wall_ms()};
+    struct report report = {.now_ms = sr_clock_wall_ms()};
     struct sr_err err = {0};
-    int code = read_options(&evidence, argc, argv);
+    int code = read_options(&report, argc, argv);
     if (code == EXIT_DONE) {
-        code = sr_remote_open(&evidence.remote, COMMAND);
+        code = sr_remote_open(&report.remote, COMMAND);
     }
     if (code == EXIT_DONE) {
-        evidence.members = members_fetch(&evidence.remote, &err);
-        code = evidence.members == NULL ? sr_remote_fail(&evidence.remote, &err)
-                                        : print_report(&evidence);
+        report.members = members_fetch(&report.remote, &err);
+        code = report.members == NULL ? sr_remote_fail(&report.remote, &err)
+                                        : print_report(&report);
     }
-    sr_remote_close(&evidence.remote);
+    sr_remote_close(&report.remote);
     return code;
 }

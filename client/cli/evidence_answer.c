@@ -10,7 +10,7 @@
 #include "client/cli/evidence.h"
 #include "storage/backup/rfc3339.h"
 
-static const char *const verdicts[EVIDENCE_VERDICTS] = {"ok", "unknown", "attention"};
+static const char *const result_names[REPORT_RESULT_COUNT] = {"ok", "unknown", "attention"};
 
 static json_t *escaped(const void *data, size_t size)
 {
@@ -21,38 +21,38 @@ static json_t *escaped(const void *data, size_t size)
     return value;
 }
 
-json_t *evidence_begin(struct evidence *evidence, const char *id, const char *question)
+json_t *report_begin_section(struct report *report, const char *id, const char *question)
 {
-    evidence->answer = json_pack("{ss ss ss s[] s[]}", "id", id, "question", question, "verdict",
-                                 verdicts[EVIDENCE_OK], "findings", "tables");
-    return evidence->answer;
+    report->answer = json_pack("{ss ss ss s[] s[]}", "id", id, "question", question, "verdict",
+                                 result_names[REPORT_OK], "findings", "tables");
+    return report->answer;
 }
 
-void evidence_say(struct evidence *evidence, enum evidence_verdict verdict, const char *format, ...)
+void report_add_finding(struct report *report, enum report_result result, const char *format, ...)
 {
     char text[2 * SR_ERR_TEXT_MAX];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    evidence_row(json_object_get(evidence->answer, "findings"), "{ss so}", "verdict",
-                 verdicts[verdict], "text", escaped(text, strlen(text)));
-    json_t *so_far = json_object_get(evidence->answer, "verdict");
-    if (verdict != EVIDENCE_OK &&
-        strcmp(json_string_value(so_far), verdicts[EVIDENCE_ATTENTION]) != 0) {
-        json_string_set(so_far, verdicts[verdict]);
+    report_add_row(json_object_get(report->answer, "findings"), "{ss so}", "verdict",
+                 result_names[result], "text", escaped(text, strlen(text)));
+    json_t *overall = json_object_get(report->answer, "verdict");
+    if (result != REPORT_OK &&
+        strcmp(json_string_value(overall), result_names[REPORT_ATTENTION]) != 0) {
+        json_string_set(overall, result_names[result]);
     }
 }
 
-json_t *evidence_table(struct evidence *evidence, const char *title, const char *command)
+json_t *report_add_table(struct report *report, const char *title, const char *command)
 {
     json_t *rows = json_array();
-    evidence_row(json_object_get(evidence->answer, "tables"), "{ss ss so}", "title", title,
+    report_add_row(json_object_get(report->answer, "tables"), "{ss ss so}", "title", title,
                  "command", command, "rows", rows);
     return rows;
 }
 
-void evidence_row(json_t *rows, const char *format, ...)
+void report_add_row(json_t *rows, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
@@ -60,27 +60,27 @@ void evidence_row(json_t *rows, const char *format, ...)
     va_end(arguments);
 }
 
-json_t *evidence_bytes(const void *data, size_t size)
+json_t *report_json_bytes(const void *data, size_t size)
 {
     json_t *value = json_stringn(data, size);
     return value != NULL ? value : escaped(data, size);
 }
 
-json_t *evidence_text(const char *text)
+json_t *report_json_text(const char *text)
 {
-    return evidence_bytes(text, strlen(text));
+    return report_json_bytes(text, strlen(text));
 }
 
-json_t *evidence_texts(char *const *texts, size_t count)
+json_t *report_json_texts(char *const *texts, size_t count)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
-        json_array_append_new(list, evidence_text(texts[i]));
+        json_array_append_new(list, report_json_text(texts[i]));
     }
     return list;
 }
 
-json_t *evidence_time(uint64_t ms)
+json_t *report_json_time(uint64_t ms)
 {
     char text[SR_RFC3339_CHARS];
     return ms == 0 ? json_null() : json_string(sr_rfc3339_text(ms, text));
@@ -90,30 +90,30 @@ json_t *evidence_time(uint64_t ms)
 static const Strongroom__V1__MemberStatusRequest empty =
     STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
 
-const void *evidence_ask(struct evidence *evidence, const char *method,
+const void *report_call(struct report *report, const char *method,
                          const ProtobufCMessage *request, const ProtobufCMessageDescriptor *answer)
 {
     struct sr_err err = {0};
-    const void *response = sr_remote_call(&evidence->remote, method, REMOTE_READ,
+    const void *response = sr_remote_call(&report->remote, method, REMOTE_READ,
                                       request != NULL ? request : &empty.base, answer, NULL, &err);
     if (response == NULL) {
-        evidence_say(evidence, EVIDENCE_UNKNOWN, "The cluster did not tell: %s", err.text);
+        report_add_finding(report, REPORT_UNKNOWN, "The cluster did not tell: %s", err.text);
     }
     return response;
 }
 
-const void *evidence_ask_member(struct evidence *evidence, size_t place, const char *method,
+const void *report_call_member(struct report *report, size_t index, const char *method,
                                 const ProtobufCMessageDescriptor *answer)
 {
-    struct sr_remote *node = &evidence->nodes[place];
+    struct sr_remote *node = &report->nodes[index];
     struct sr_err err = {0};
     const void *response =
         node->endpoint_count == 0 || node->advice != NULL
             ? NULL
             : sr_remote_call(node, method, REMOTE_READ, &empty.base, answer, NULL, &err);
     if (response == NULL) {
-        evidence_say(evidence, EVIDENCE_UNKNOWN, "Member %s did not tell%s%s",
-                     member_name(evidence->members->members[place]),
+        report_add_finding(report, REPORT_UNKNOWN, "Member %s did not tell%s%s",
+                     member_name(report->members->members[index]),
                      err.status != SR_OK ? ": " : ".", err.text);
     }
     return response;

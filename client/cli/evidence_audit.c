@@ -12,78 +12,78 @@
 static const struct {
     const char *title;
     struct audit_query query;
-} topics[EVIDENCE_TOPICS] = {
-    [EVIDENCE_RECORD] = {"Calls", {0}},
-    [EVIDENCE_POLICY_EXTENDED] = {"Additions to the policy", {.operation = "audit.extend"}},
-    [EVIDENCE_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.adopt"}},
-    [EVIDENCE_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
-    [EVIDENCE_UNRECORDED] = {"Refusals that were only counted", {.operation = "audit.left_out"}},
-    [EVIDENCE_NODE_KEYS] = {"Changes of keys, and refused calls", {.operation = "keys"}},
-    [EVIDENCE_ARCHIVE_KEYS] = {"Changes of the archive secret", {.operation = "offsite.reseal"}},
-    [EVIDENCE_ERASURES] = {"Erasures", {.operation = "erasure"}},
+} topics[REPORT_TOPIC_COUNT] = {
+    [REPORT_TOPIC_RECORD] = {"Calls", {0}},
+    [REPORT_TOPIC_POLICY_EXTENDED] = {"Additions to the policy", {.operation = "audit.extend"}},
+    [REPORT_TOPIC_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.adopt"}},
+    [REPORT_TOPIC_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
+    [REPORT_TOPIC_DROPPED] = {"Refusals that were only counted", {.operation = "audit.left_out"}},
+    [REPORT_TOPIC_NODE_KEYS] = {"Changes of keys, and refused calls", {.operation = "keys"}},
+    [REPORT_TOPIC_BACKUP_SECRET] = {"Changes of the archive secret", {.operation = "offsite.reseal"}},
+    [REPORT_TOPIC_ERASURES] = {"Erasures", {.operation = "erasure"}},
 };
 
-static struct audit_query query_of(const struct evidence *evidence, enum evidence_topic topic)
+static struct audit_query query_of(const struct report *report, enum report_topic topic)
 {
-    struct audit_query query = topic == EVIDENCE_RECORD ? evidence->query : topics[topic].query;
-    query.since_ms = evidence->query.since_ms;
+    struct audit_query query = topic == REPORT_TOPIC_RECORD ? report->query : topics[topic].query;
+    query.since_ms = report->query.since_ms;
     return query;
 }
 
-static void sort_entry(void *arg, const struct sr_audit_entry *entry)
+static void classify_entry(void *arg, const struct sr_audit_entry *entry)
 {
-    struct evidence *evidence = arg;
-    if (evidence->first_entry_ms == 0) {
-        evidence->first_entry_ms = entry->time_ms;
+    struct report *report = arg;
+    if (report->first_entry_ms == 0) {
+        report->first_entry_ms = entry->time_ms;
     }
-    for (unsigned topic = 0; topic < EVIDENCE_TOPICS; topic++) {
-        struct audit_query query = query_of(evidence, topic);
+    for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
+        struct audit_query query = query_of(report, topic);
         if ((query.key != NULL || query.operation != NULL) && audit_query_matches(&query, entry)) {
-            if (++evidence->found[topic].count > EVIDENCE_ENTRIES_MAX) {
-                json_array_remove(evidence->found[topic].rows, 0);
+            if (++report->found[topic].count > REPORT_ENTRIES_MAX) {
+                json_array_remove(report->found[topic].rows, 0);
             }
-            json_array_append_new(evidence->found[topic].rows, audit_entry_json(entry));
+            json_array_append_new(report->found[topic].rows, audit_entry_json(entry));
         }
     }
 }
 
-void evidence_read_audit(struct evidence *evidence)
+void report_read_audit(struct report *report)
 {
-    for (size_t i = 0; i < EVIDENCE_TOPICS; i++) {
-        evidence->found[i].rows = json_array();
+    for (size_t i = 0; i < REPORT_TOPIC_COUNT; i++) {
+        report->found[i].rows = json_array();
     }
-    int status = audit_log_add_members(&evidence->log, &evidence->remote, &evidence->log_err);
+    int status = audit_log_add_members(&report->log, &report->remote, &report->log_err);
     if (status == SR_OK) {
-        status = audit_log_search(&evidence->log, &(struct audit_query){0}, sort_entry, evidence,
-                                  &evidence->log_err);
+        status = audit_log_search(&report->log, &(struct audit_query){0}, classify_entry, report,
+                                  &report->log_err);
     }
-    evidence->log_err.status = status;
+    report->log_err.status = status;
 }
 
-void evidence_qualify_audit(struct evidence *evidence)
+void report_check_audit_coverage(struct report *report)
 {
-    const struct sr_err *err = &evidence->log_err;
-    const json_t *policy = evidence->log.policy;
+    const struct sr_err *err = &report->log_err;
+    const json_t *policy = report->log.policy;
     char time[SR_RFC3339_CHARS];
     if (policy != NULL && !json_is_true(json_object_get(policy, "enabled"))) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "The audit is off: nothing is recorded.");
+        report_add_finding(report, REPORT_ATTENTION, "The audit is off: nothing is recorded.");
     }
-    if (err->status == SR_OK && sr_audit_proof_lacks_moved(&evidence->log.copies[0]->proof) &&
-        evidence->query.since_ms <= evidence->first_entry_ms) {
-        evidence_say(evidence, EVIDENCE_UNKNOWN,
+    if (err->status == SR_OK && sr_audit_proof_lacks_moved(&report->log.copies[0]->proof) &&
+        report->query.since_ms <= report->first_entry_ms) {
+        report_add_finding(report, REPORT_UNKNOWN,
                      "Entries before %s were moved to the backup targets and are not included. Use "
                      "`strongroom audit search --from URL --recovery-key FILE`.",
-                     sr_rfc3339_text(evidence->first_entry_ms, time));
+                     sr_rfc3339_text(report->first_entry_ms, time));
     }
     if (err->status == SR_CORRUPT) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "The audit log is not whole: %s", err->text);
+        report_add_finding(report, REPORT_ATTENTION, "The audit log is not whole: %s", err->text);
     } else if (err->status != SR_OK) {
-        evidence_say(evidence, EVIDENCE_UNKNOWN, "The audit log was not read: %s", err->text);
-    } else if (evidence->query.since_ms != 0 &&
-               evidence->query.since_ms < evidence->first_entry_ms) {
-        evidence_say(evidence, EVIDENCE_UNKNOWN,
+        report_add_finding(report, REPORT_UNKNOWN, "The audit log was not read: %s", err->text);
+    } else if (report->query.since_ms != 0 &&
+               report->query.since_ms < report->first_entry_ms) {
+        report_add_finding(report, REPORT_UNKNOWN,
                      "The audit log says nothing of the time before %s.",
-                     sr_rfc3339_text(evidence->first_entry_ms, time));
+                     sr_rfc3339_text(report->first_entry_ms, time));
     }
 }
 
@@ -106,12 +106,12 @@ static void add_option(struct sr_buf *command, const char *option, const char *v
     sr_buf_close(&word);
 }
 
-void evidence_entries(struct evidence *evidence, enum evidence_topic topic)
+void report_add_audit_entries(struct report *report, enum report_topic topic)
 {
-    struct audit_query query = query_of(evidence, topic);
+    struct audit_query query = query_of(report, topic);
     struct sr_buf command = {0};
     char time[SR_RFC3339_CHARS];
-    if (evidence->log_err.status != SR_OK) {
+    if (report->log_err.status != SR_OK) {
         return; /* an empty table would say that nothing has happened */
     }
     add_option(&command, "strongroom audit", "search");
@@ -125,82 +125,82 @@ void evidence_entries(struct evidence *evidence, enum evidence_topic topic)
         add_option(&command, " --since", sr_rfc3339_text(query.since_ms, time));
     }
     sr_buf_append_u8(&command, 0);
-    json_array_extend(evidence_table(evidence, topics[topic].title, (const char *)command.data),
-                      evidence->found[topic].rows);
+    json_array_extend(report_add_table(report, topics[topic].title, (const char *)command.data),
+                      report->found[topic].rows);
     sr_buf_close(&command);
-    if (evidence->found[topic].count > EVIDENCE_ENTRIES_MAX) {
-        evidence_say(evidence, EVIDENCE_OK, "%s: these are the newest %d of %" PRIu64 ".",
-                     topics[topic].title, EVIDENCE_ENTRIES_MAX, evidence->found[topic].count);
+    if (report->found[topic].count > REPORT_ENTRIES_MAX) {
+        report_add_finding(report, REPORT_OK, "%s: these are the newest %d of %" PRIu64 ".",
+                     topics[topic].title, REPORT_ENTRIES_MAX, report->found[topic].count);
     }
 }
 
-void evidence_of_log(struct evidence *evidence)
+void report_audit_log(struct report *report)
 {
-    const struct audit_log *log = &evidence->log;
+    const struct audit_log *log = &report->log;
     char time[SR_RFC3339_CHARS];
-    evidence_qualify_audit(evidence);
-    if (evidence->log_err.status != SR_OK) {
+    report_check_audit_coverage(report);
+    if (report->log_err.status != SR_OK) {
         return;
     }
-    evidence_say(evidence, EVIDENCE_OK,
+    report_add_finding(report, REPORT_OK,
                  "The chain is whole since %s in each copy below, and they agree. To compare it "
                  "with the backups too, add --manifests to the command.",
-                 sr_rfc3339_text(evidence->first_entry_ms, time));
+                 sr_rfc3339_text(report->first_entry_ms, time));
     for (size_t i = 0; i < json_array_size(log->unreached); i++) {
-        evidence_say(evidence, EVIDENCE_UNKNOWN, "Not verified: %s",
+        report_add_finding(report, REPORT_UNKNOWN, "Not verified: %s",
                      json_string_value(json_array_get(log->unreached, i)));
     }
-    json_t *rows = evidence_table(evidence, "Copies", "strongroom audit verify");
+    json_t *rows = report_add_table(report, "Copies", "strongroom audit verify");
     for (size_t i = 0; i < log->count; i++) {
         const struct sr_audit_proof *proof = &log->copies[i]->proof;
         char head[SR_AUDIT_LINK_CHARS];
         char signer[SR_FINGERPRINT_CHARS + 1];
         sr_fingerprint(proof->signer, signer);
-        evidence_row(rows, "{so sI ss ss}", "source", evidence_text(log->copies[i]->name), "first",
+        report_add_row(rows, "{so sI ss ss}", "source", report_json_text(log->copies[i]->name), "first",
                      (json_int_t)proof->mark.base.number + 1, "head",
                      sr_audit_link_text(&proof->head, head), "signed_by", signer);
     }
-    evidence_row(evidence_table(evidence, "Policy", "strongroom audit status"), "{sO sI}",
+    report_add_row(report_add_table(report, "Policy", "strongroom audit status"), "{sO sI}",
                  "reads_recorded_below", json_object_get(log->policy, "reads"), "kept_for_days",
                  json_integer_value(json_object_get(log->policy, "retention_ms")) /
-                     EVIDENCE_DAY_MS);
-    evidence_entries(evidence, EVIDENCE_POLICY_EXTENDED);
-    evidence_entries(evidence, EVIDENCE_POLICY_REPLACED);
+                     REPORT_DAY_MS);
+    report_add_audit_entries(report, REPORT_TOPIC_POLICY_EXTENDED);
+    report_add_audit_entries(report, REPORT_TOPIC_POLICY_REPLACED);
 }
 
-void evidence_of_record(struct evidence *evidence)
+void report_record_access(struct report *report)
 {
-    const char *key = evidence->query.key;
+    const char *key = report->query.key;
     if (key == NULL) {
-        evidence_say(evidence, EVIDENCE_OK, "Not asked. Name one with --record or --prefix.");
+        report_add_finding(report, REPORT_OK, "Not asked. Name one with --record or --prefix.");
         return;
     }
-    const json_t *reads = json_object_get(evidence->log.policy, "reads");
+    const json_t *reads = json_object_get(report->log.policy, "reads");
     bool has_reads = false;
     for (size_t i = 0; i < json_array_size(reads); i++) {
         const char *prefix = json_string_value(json_array_get(reads, i));
         has_reads |= strncmp(key, prefix, strlen(prefix)) == 0;
     }
-    evidence_qualify_audit(evidence);
+    report_check_audit_coverage(report);
     if (has_reads) {
-        evidence_say(evidence, EVIDENCE_OK,
+        report_add_finding(report, REPORT_OK,
                      "Reads and writes of %s are recorded. The changes of the policy, above, say "
                      "since when.",
                      key);
     } else if (reads != NULL) {
-        evidence_say(evidence, EVIDENCE_ATTENTION,
+        report_add_finding(report, REPORT_ATTENTION,
                      "audit.reads does not cover %s: who read it is not known.", key);
     }
-    evidence_entries(evidence, EVIDENCE_RECORD);
+    report_add_audit_entries(report, REPORT_TOPIC_RECORD);
 }
 
-void evidence_of_logins(struct evidence *evidence)
+void report_logins(struct report *report)
 {
-    evidence_qualify_audit(evidence);
-    evidence_entries(evidence, EVIDENCE_LOGINS);
-    if (evidence->found[EVIDENCE_UNRECORDED].count > 0) {
-        evidence_say(evidence, EVIDENCE_ATTENTION,
+    report_check_audit_coverage(report);
+    report_add_audit_entries(report, REPORT_TOPIC_LOGINS);
+    if (report->found[REPORT_TOPIC_DROPPED].count > 0) {
+        report_add_finding(report, REPORT_ATTENTION,
                      "Some refusals were only counted. Logins may be among them.");
-        evidence_entries(evidence, EVIDENCE_UNRECORDED);
+        report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     }
 }

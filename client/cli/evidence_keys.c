@@ -11,112 +11,112 @@
 #include "proto/keys.pb-c.h"
 #include "storage/backup/rfc3339.h"
 
-typedef void key_row(struct evidence *evidence, json_t *rows, const char *member,
+typedef void key_row(struct report *report, json_t *rows, const char *member,
                      const Strongroom__V1__Key *key);
 
-static void list_keys(struct evidence *evidence, const char *title, key_row *add)
+static void list_keys(struct report *report, const char *title, key_row *add)
 {
-    json_t *rows = evidence_table(evidence, title, "strongroom key list");
-    for (size_t i = 0; i < evidence->members->n_members; i++) {
+    json_t *rows = report_add_table(report, title, "strongroom key list");
+    for (size_t i = 0; i < report->members->n_members; i++) {
         const Strongroom__V1__KeyListResponse *list =
-            evidence_ask_member(evidence, i, "/strongroom.v1.Keys/List",
+            report_call_member(report, i, "/strongroom.v1.Keys/List",
                                 &strongroom__v1__key_list_response__descriptor);
         for (size_t k = 0; list != NULL && k < list->n_keys; k++) {
-            add(evidence, rows, list->node, list->keys[k]);
+            add(report, rows, list->node, list->keys[k]);
         }
     }
 }
 
-static void add_decryption_key(struct evidence *evidence, json_t *rows, const char *member,
+static void add_decryption_key(struct report *report, json_t *rows, const char *member,
                        const Strongroom__V1__Key *key)
 {
     bool is_master = strcmp(key->kind, "master") == 0;
     if (is_master || strcmp(key->kind, "recovery") == 0) {
-        evidence_row(rows, "{so ss so so so}", "member", evidence_text(member), "opens",
-                     is_master ? "its disk" : "its backups", "key", evidence_text(key->kind),
-                     "fingerprint", evidence_text(key->fingerprint), "source",
-                     evidence_text(key->source));
+        report_add_row(rows, "{so ss so so so}", "member", report_json_text(member), "opens",
+                     is_master ? "its disk" : "its backups", "key", report_json_text(key->kind),
+                     "fingerprint", report_json_text(key->fingerprint), "source",
+                     report_json_text(key->source));
     }
     bool is_command = is_master && strcmp(key->source, "kek_command") == 0;
-    if (is_command && evidence->key_service != NULL) {
-        evidence_say(evidence, EVIDENCE_OK,
+    if (is_command && report->key_service != NULL) {
+        report_add_finding(report, REPORT_OK,
                      "The master key of %s comes from a command. The operator states, and this "
                      "page has not checked, that it asks: %s",
-                     member, evidence->key_service);
+                     member, report->key_service);
     } else if (is_command) {
-        evidence_say(evidence, EVIDENCE_UNKNOWN,
+        report_add_finding(report, REPORT_UNKNOWN,
                      "The master key of %s comes from a command. This page cannot see where that "
                      "gets it. If it is a key service, name that with --key-service.",
                      member);
     } else if (is_master) {
-        evidence_say(evidence, EVIDENCE_ATTENTION,
+        report_add_finding(report, REPORT_ATTENTION,
                      "The master key of %s is on its machine. Show that it cannot be stolen "
                      "together with the data.",
                      member);
     }
 }
 
-void evidence_of_encryption(struct evidence *evidence)
+void report_encryption(struct report *report)
 {
-    evidence_say(
-        evidence, EVIDENCE_OK,
+    report_add_finding(
+        report, REPORT_OK,
         "Without the keys below, yes. Values, names of keys and logs are encrypted with AES-256, "
         "on disks and in backups. There is no setting that turns this off. "
         "Numbers and sizes of records show. A disk with its master key also opens the backups.");
-    list_keys(evidence, "Keys that open them", add_decryption_key);
+    list_keys(report, "Keys that open them", add_decryption_key);
 }
 
-static void add_age(struct evidence *evidence, json_t *rows, const char *member,
+static void add_age(struct report *report, json_t *rows, const char *member,
                     const Strongroom__V1__Key *key)
 {
-    evidence_row(rows, "{so so so so so so}", "member", evidence_text(member), "key",
-                 evidence_text(key->kind), "fingerprint", evidence_text(key->fingerprint), "state",
-                 evidence_text(key->state), "since", evidence_time(key->created_ms), "due",
-                 evidence_time(key->due_ms));
+    report_add_row(rows, "{so so so so so so}", "member", report_json_text(member), "key",
+                 report_json_text(key->kind), "fingerprint", report_json_text(key->fingerprint), "state",
+                 report_json_text(key->state), "since", report_json_time(key->created_ms), "due",
+                 report_json_time(key->due_ms));
     if (*key->obstacle != 0) {
-        evidence_say(evidence, EVIDENCE_ATTENTION,
+        report_add_finding(report, REPORT_ATTENTION,
                      "The change of the %s key of %s does not go on: %s", key->kind, member,
                      key->obstacle);
-    } else if (key->due_ms != 0 && key->due_ms < evidence->now_ms) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "The %s key of %s is overdue.", key->kind,
+    } else if (key->due_ms != 0 && key->due_ms < report->now_ms) {
+        report_add_finding(report, REPORT_ATTENTION, "The %s key of %s is overdue.", key->kind,
                      member);
     }
 }
 
-void evidence_of_keys(struct evidence *evidence)
+void report_key_rotation(struct report *report)
 {
-    list_keys(evidence, "Keys", add_age);
-    evidence_qualify_audit(evidence);
-    evidence_entries(evidence, EVIDENCE_NODE_KEYS);
-    evidence_entries(evidence, EVIDENCE_ARCHIVE_KEYS);
+    list_keys(report, "Keys", add_age);
+    report_check_audit_coverage(report);
+    report_add_audit_entries(report, REPORT_TOPIC_NODE_KEYS);
+    report_add_audit_entries(report, REPORT_TOPIC_BACKUP_SECRET);
 }
 
-static void list_hidden(struct evidence *evidence, const Strongroom__ErasureRecord *record)
+static void list_hidden(struct report *report, const Strongroom__ErasureRecord *record)
 {
     if (record->n_hidden == 0) {
         return;
     }
     json_t *rows =
-        evidence_table(evidence, "Erasures in their grace period", "strongroom erase --status");
+        report_add_table(report, "Erasures in their grace period", "strongroom erase --status");
     for (size_t i = 0; i < record->n_hidden; i++) {
         const Strongroom__HiddenSubject *hidden = record->hidden[i];
-        evidence_row(rows, "{so so so so}", "subject",
-                     evidence_bytes(hidden->subject.data, hidden->subject.len), "requester",
-                     evidence_text(hidden->requester), "requested", evidence_time(hidden->time_ms),
-                     "due", evidence_time(hidden->due_ms));
+        report_add_row(rows, "{so so so so}", "subject",
+                     report_json_bytes(hidden->subject.data, hidden->subject.len), "requester",
+                     report_json_text(hidden->requester), "requested", report_json_time(hidden->time_ms),
+                     "due", report_json_time(hidden->due_ms));
     }
-    evidence_say(evidence, EVIDENCE_ATTENTION,
+    report_add_finding(report, REPORT_ATTENTION,
                  "Erasures in their grace period: %zu. These subjects are hidden, but their keys "
                  "still exist.",
                  record->n_hidden);
 }
 
-static void list_readable(struct evidence *evidence,
+static void list_readable(struct report *report,
                           const Strongroom__V1__ErasureStatusResponse *status)
 {
     if (status->record->legacy != NULL && status->record->n_former_clusters > 0) {
-        evidence_say(
-            evidence, EVIDENCE_UNKNOWN,
+        report_add_finding(
+            report, REPORT_UNKNOWN,
             "Backups of the cluster that this one was restored from may hold readable values "
             "of erased subjects. This page cannot see them.");
     }
@@ -124,48 +124,48 @@ static void list_readable(struct evidence *evidence,
         return;
     }
     json_t *rows =
-        evidence_table(evidence, "Backups with readable copies", "strongroom erase --status");
+        report_add_table(report, "Backups with readable copies", "strongroom erase --status");
     for (size_t i = 0; i < status->n_readable_backups; i++) {
         const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
-        evidence_row(
-            rows, "{so ss so sI so}", "target", evidence_text(backup->target), "type",
+        report_add_row(
+            rows, "{so ss so sI so}", "target", report_json_text(backup->target), "type",
             backup->sequence != 0 ? "full" : "incremental", "sequence",
             backup->sequence != 0 ? json_integer((json_int_t)backup->sequence) : json_null(),
-            "revision", (json_int_t)backup->revision, "expires", evidence_time(backup->expires_ms));
+            "revision", (json_int_t)backup->revision, "expires", report_json_time(backup->expires_ms));
     }
     char date[SR_RFC3339_CHARS];
-    evidence_say(
-        evidence, EVIDENCE_ATTENTION,
+    report_add_finding(
+        report, REPORT_ATTENTION,
         "A recovery key may still read values of erased subjects that were written before their "
         "pattern. The last backup with such values expires by %s.",
         sr_rfc3339_text(erase_last_expiry_ms(status), date));
 }
 
-void evidence_of_erasure(struct evidence *evidence)
+void report_erasure(struct report *report)
 {
     const Strongroom__V1__ErasureStatusResponse *status =
-        evidence_ask(evidence, "/strongroom.v1.Erasure/Status", NULL,
+        report_call(report, "/strongroom.v1.Erasure/Status", NULL,
                      &strongroom__v1__erasure_status_response__descriptor);
     if (status == NULL) {
         return;
     }
     const Strongroom__ErasureRecord *record = status->record;
     if (record == NULL || record->n_patterns == 0) {
-        evidence_say(evidence, EVIDENCE_ATTENTION,
+        report_add_finding(report, REPORT_ATTENTION,
                      "No subjects are named. A deleted record stays in backups until they expire.");
         return;
     }
-    evidence_row(evidence_table(evidence, "Subjects", "strongroom erase --status"), "{sI sI sI}",
+    report_add_row(report_add_table(report, "Subjects", "strongroom erase --status"), "{sI sI sI}",
                  "with_a_key", (json_int_t)status->subjects, "erasures",
                  (json_int_t)record->erasures, "complete", (json_int_t)record->completed);
     if (record->completed < record->erasures) {
-        evidence_say(evidence, EVIDENCE_ATTENTION,
+        report_add_finding(report, REPORT_ATTENTION,
                      "Erasures that are not complete: %" PRIu64
                      ". The command says who may still have their keys.",
                      record->erasures - record->completed);
     }
-    list_hidden(evidence, record);
-    list_readable(evidence, status);
-    evidence_qualify_audit(evidence);
-    evidence_entries(evidence, EVIDENCE_ERASURES);
+    list_hidden(report, record);
+    list_readable(report, status);
+    report_check_audit_coverage(report);
+    report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
 }

@@ -10,18 +10,18 @@
 #define SHORT_CELL_BYTES 24 /* a time fits; what is longer may be broken anywhere */
 
 /* What stands before and after each kind of thing. */
-struct form {
+struct markup {
     bool is_html;
     const char *title[2], *question[2], *line[2], *command[2], *caption[2];
 };
 
-static const struct form html = {true,
+static const struct markup html = {true,
                                  {"<h1>", "</h1>\n"},
                                  {"<h2>", "</h2>\n"},
                                  {"<p>", "</p>\n"},
                                  {"<p><code>", "</code></p>\n"},
                                  {"<h3>", "</h3>\n"}};
-static const struct form plain = {false,      {"", "\n"},   {"\n== ", "\n"},
+static const struct markup plain = {false,      {"", "\n"},   {"\n== ", "\n"},
                                   {"", "\n"}, {"$ ", "\n"}, {"\n", "\n"}};
 
 static const char page_head[] =
@@ -44,12 +44,12 @@ static const char page_head[] =
     "</style>\n";
 
 /* Append @value as people read it. */
-static void describe(json_t *value, struct sr_buf *out)
+static void format_value(json_t *value, struct sr_buf *out)
 {
     char number[24];
     const char *text = json_is_true(value) ? "yes" : json_is_false(value) ? "no" : "";
     const char *name = NULL;
-    json_t *part = NULL;
+    json_t *field = NULL;
     size_t before = out->size;
     if (json_is_integer(value)) {
         (void)snprintf(number, sizeof(number), "%lld", json_integer_value(value));
@@ -59,35 +59,35 @@ static void describe(json_t *value, struct sr_buf *out)
     sr_buf_append(out, json_string_value(value), json_string_length(value));
     for (size_t i = 0; i < json_array_size(value); i++) {
         sr_buf_append(out, ", ", i > 0 ? 2 : 0);
-        describe(json_array_get(value, i), out);
+        format_value(json_array_get(value, i), out);
     }
-    json_object_foreach (value, name, part) {
+    json_object_foreach (value, name, field) {
         sr_buf_append(out, " ", out->size > before ? 1 : 0);
         sr_buf_append(out, name, strlen(name));
         sr_buf_append_u8(out, '=');
-        describe(part, out);
+        format_value(field, out);
     }
 }
 
-static void print_bytes(const struct form *form, struct strongroom_bytes text)
+static void print_bytes(const struct markup *markup, struct strongroom_bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {
-        printf(form->is_html && strchr("<>&\"'", text.data[i]) != NULL ? "&#%d;" : "%c",
+        printf(markup->is_html && strchr("<>&\"'", text.data[i]) != NULL ? "&#%d;" : "%c",
                text.data[i]);
     }
 }
 
 /* Print the text @name of @object, which has no control characters, after its verdict if any. */
-static void print_field(const struct form *form, const char *const around[2], const json_t *object,
+static void print_field(const struct markup *markup, const char *const tags[2], const json_t *object,
                         const char *name)
 {
-    const char *verdict = json_string_value(json_object_get(object, "verdict"));
-    fputs(around[0], stdout);
-    if (verdict != NULL && (around == form->question || strcmp(verdict, "ok") != 0)) {
-        printf(form->is_html ? "<b class=%1$s>%1$s</b> " : "[%1$s] ", verdict);
+    const char *result = json_string_value(json_object_get(object, "verdict"));
+    fputs(tags[0], stdout);
+    if (result != NULL && (tags == markup->question || strcmp(result, "ok") != 0)) {
+        printf(markup->is_html ? "<b class=%1$s>%1$s</b> " : "[%1$s] ", result);
     }
-    print_bytes(form, strongroom_text(json_string_value(json_object_get(object, name))));
-    fputs(around[1], stdout);
+    print_bytes(markup, strongroom_text(json_string_value(json_object_get(object, name))));
+    fputs(tags[1], stdout);
 }
 
 /* The names that any of @rows has. Returns how many. */
@@ -122,7 +122,7 @@ static void print_html_rows(const json_t *rows, const char *const *columns, size
     for (size_t i = 0; i < json_array_size(rows) * count; i++) {
         struct sr_buf cell = {0};
         struct sr_buf escaped = {0};
-        describe(json_object_get(json_array_get(rows, i / count), columns[i % count]), &cell);
+        format_value(json_object_get(json_array_get(rows, i / count), columns[i % count]), &cell);
         text_escape(text_of(&cell), false, &escaped);
         fputs(i % count == 0 ? "\n<tr>" : "", stdout);
         fputs(cell.size > SHORT_CELL_BYTES ? "<td class=long>" : "<td>", stdout);
@@ -141,7 +141,7 @@ static void print_plain_rows(const json_t *rows, const char *const *columns, siz
         output_table_row(&table);
         for (size_t k = 0; k < count; k++) {
             struct sr_buf cell = {0};
-            describe(json_object_get(json_array_get(rows, i), columns[k]), &cell);
+            format_value(json_object_get(json_array_get(rows, i), columns[k]), &cell);
             output_table_add(&table, k, text_of(&cell));
             sr_buf_close(&cell);
         }
@@ -149,52 +149,52 @@ static void print_plain_rows(const json_t *rows, const char *const *columns, siz
     output_table_close(&table);
 }
 
-static void print_table(const struct form *form, const json_t *table)
+static void print_table(const struct markup *markup, const json_t *table)
 {
     const json_t *rows = json_object_get(table, "rows");
     const char *columns[OUTPUT_COLUMNS_MAX];
     size_t count = find_columns(rows, columns);
-    print_field(form, form->caption, table, "title");
-    print_field(form, form->command, table, "command");
+    print_field(markup, markup->caption, table, "title");
+    print_field(markup, markup->command, table, "command");
     if (count == 0) {
-        printf("%sNone.%s", form->line[0], form->line[1]);
+        printf("%sNone.%s", markup->line[0], markup->line[1]);
     } else {
-        (form->is_html ? print_html_rows : print_plain_rows)(rows, columns, count);
+        (markup->is_html ? print_html_rows : print_plain_rows)(rows, columns, count);
     }
 }
 
-static void print_answers(const struct form *form, json_t *report)
+static void print_answers(const struct markup *markup, json_t *document)
 {
     const char *name = NULL;
     json_t *item = NULL;
     json_t *answer = NULL;
     size_t i = 0;
     size_t k = 0;
-    printf("%sStrongroom: evidence%s", form->title[0], form->title[1]);
-    json_object_foreach (report, name, item) {
+    printf("%sStrongroom: evidence%s", markup->title[0], markup->title[1]);
+    json_object_foreach (document, name, item) {
         if (json_is_string(item)) {
-            printf("%s%s: ", form->line[0], name);
-            print_field(form, (const char *[]){"", form->line[1]}, report, name);
+            printf("%s%s: ", markup->line[0], name);
+            print_field(markup, (const char *[]){"", markup->line[1]}, document, name);
         }
     }
-    json_array_foreach (json_object_get(report, "answers"), i, answer) {
-        print_field(form, form->question, answer, "question");
+    json_array_foreach (json_object_get(document, "answers"), i, answer) {
+        print_field(markup, markup->question, answer, "question");
         json_array_foreach (json_object_get(answer, "findings"), k, item) {
-            print_field(form, form->line, item, "text");
+            print_field(markup, markup->line, item, "text");
         }
         json_array_foreach (json_object_get(answer, "tables"), k, item) {
-            print_table(form, item);
+            print_table(markup, item);
         }
     }
 }
 
-void evidence_print_html(json_t *report)
+void report_print_html(json_t *document)
 {
     fputs(page_head, stdout);
-    print_answers(&html, report);
+    print_answers(&html, document);
 }
 
-void evidence_print_text(json_t *report)
+void report_print_text(json_t *document)
 {
-    print_answers(&plain, report);
+    print_answers(&plain, document);
 }

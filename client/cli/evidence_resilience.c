@@ -24,92 +24,92 @@ static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord
     return last;
 }
 
-static void add_target(struct evidence *evidence, json_t *rows,
+static void add_target(struct report *report, json_t *rows,
                        const Strongroom__OffsiteRecord *catalog,
                        const Strongroom__V1__OffsiteTarget *target)
 {
     const Strongroom__OffsiteEntry *success = last_test(catalog, target->name, true);
     const Strongroom__OffsiteEntry *failure = last_test(catalog, target->name, false);
     if (failure != NULL && (success == NULL || failure->drilled_ms > success->drilled_ms)) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "The last restore test at %s failed: %s",
+        report_add_finding(report, REPORT_ATTENTION, "The last restore test at %s failed: %s",
                      target->name, failure->drill_failure);
     }
-    if (success == NULL || success->drilled_ms + RESTORE_TEST_DAYS_MAX * EVIDENCE_DAY_MS < evidence->now_ms) {
-        evidence_say(evidence, EVIDENCE_ATTENTION,
+    if (success == NULL || success->drilled_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
+        report_add_finding(report, REPORT_ATTENTION,
                      "No restore from %s was proven in the last %d days.", target->name,
                      RESTORE_TEST_DAYS_MAX);
     } else if (success->missing_ms != 0) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "The proven backup is missing at %s.",
+        report_add_finding(report, REPORT_ATTENTION, "The proven backup is missing at %s.",
                      target->name);
     }
     if (success != NULL) {
-        evidence_row(rows, "{so so sI sI sI so so}", "target", evidence_text(target->name),
-                     "proven", evidence_time(success->drilled_ms), "took_ms",
+        report_add_row(rows, "{so so sI sI sI so so}", "target", report_json_text(target->name),
+                     "proven", report_json_time(success->drilled_ms), "took_ms",
                      (json_int_t)success->drill_duration_ms, "revision", (json_int_t)success->revision,
                      "bytes", (json_int_t)success->size, "locked_until",
-                     evidence_time(success->locked_until_ms), "restorable_until",
-                     evidence_time(target->restorable_until_ms));
+                     report_json_time(success->locked_until_ms), "restorable_until",
+                     report_json_time(target->restorable_until_ms));
     }
 }
 
-void evidence_of_restores(struct evidence *evidence)
+void report_restore_tests(struct report *report)
 {
-    const Strongroom__V1__OffsiteStatusResponse *status = evidence_ask(
-        evidence, "OffsiteStatus", NULL, &strongroom__v1__offsite_status_response__descriptor);
+    const Strongroom__V1__OffsiteStatusResponse *status = report_call(
+        report, "OffsiteStatus", NULL, &strongroom__v1__offsite_status_response__descriptor);
     if (status == NULL) {
         return;
     }
     if (status->n_targets == 0) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "The node that was asked makes no backups.");
+        report_add_finding(report, REPORT_ATTENTION, "The node that was asked makes no backups.");
         return;
     }
-    evidence_say(evidence, EVIDENCE_OK,
+    report_add_finding(report, REPORT_OK,
                  "In a test, the cluster fetches a backup, restores it and compares the state. "
                  "Whether people still have a recovery key, only strongroom drill shows.");
-    json_t *rows = evidence_table(evidence, "Restore tests", "strongroom snapshot list");
+    json_t *rows = report_add_table(report, "Restore tests", "strongroom snapshot list");
     for (size_t i = 0; i < status->n_targets; i++) {
-        add_target(evidence, rows, status->record, status->targets[i]);
+        add_target(report, rows, status->record, status->targets[i]);
     }
 }
 
-static void add_zone(struct evidence *evidence, json_t *rows, const char *zone)
+static void add_zone(struct report *report, json_t *rows, const char *zone)
 {
     json_t *lost = json_array();
     int voters = 0;
     int left = 0;
-    for (size_t i = 0; i < evidence->members->n_members; i++) {
-        const Member *member = evidence->members->members[i];
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Member *member = report->members->members[i];
         bool is_voter = member->role == STRONGROOM__V1__ROLE__VOTER;
         voters += is_voter;
         if (strcmp(member->zone, zone) == 0) {
-            json_array_append_new(lost, evidence_text(member_name(member)));
+            json_array_append_new(lost, report_json_text(member_name(member)));
         } else {
             left += is_voter && member->up && member->caught_up && !member->set_back;
         }
     }
-    evidence_row(rows, "{so so si si sb}", "zone", evidence_text(zone), "members", lost,
+    report_add_row(rows, "{so so si si sb}", "zone", report_json_text(zone), "members", lost,
                  "healthy_voters_left", left, "needed", voters / 2 + 1, "goes_on",
                  left > voters / 2);
     if (left <= voters / 2) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "Without zone \"%s\" the cluster stops.", zone);
+        report_add_finding(report, REPORT_ATTENTION, "Without zone \"%s\" the cluster stops.", zone);
     }
 }
 
-void evidence_of_zones(struct evidence *evidence)
+void report_zones(struct report *report)
 {
-    const Members *members = evidence->members;
+    const Members *members = report->members;
     if (members->leader == 0 || !members->has_progress) {
-        evidence_say(evidence, EVIDENCE_ATTENTION, "The node that was asked hears from no leader.");
+        report_add_finding(report, REPORT_ATTENTION, "The node that was asked hears from no leader.");
         return;
     }
-    json_t *rows = evidence_table(evidence, "Zones", "strongroom status");
+    json_t *rows = report_add_table(report, "Zones", "strongroom status");
     for (size_t i = 0; i < members->n_members; i++) {
         size_t first = 0;
         while (strcmp(members->members[first]->zone, members->members[i]->zone) != 0) {
             first++;
         }
         if (first == i) {
-            add_zone(evidence, rows, members->members[i]->zone);
+            add_zone(report, rows, members->members[i]->zone);
         }
     }
 }

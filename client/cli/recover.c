@@ -91,7 +91,7 @@ static void print_survivor(const struct sr_survivor *survivor)
     }
 }
 
-static void print_verdict(const struct recover *recover, const struct sr_survivor *best)
+static void print_best_source(const struct recover *recover, const struct sr_survivor *best)
 {
     char date[64];
     output_result(json_pack("{ss ss}", "type", "best", "dir", best->dir),
@@ -157,7 +157,7 @@ static int make_cluster(struct recover *recover)
     struct sr_survivor *best =
         &recover->survivors[sr_survivor_best(recover->survivors, recover->opened) -
                             recover->survivors];
-    print_verdict(recover, best);
+    print_best_source(recover, best);
     if (recover->report_only) {
         return SR_OK;
     }

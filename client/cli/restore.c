@@ -233,7 +233,7 @@ static void handle_fetch_failure(struct restore *restore, const struct sr_manife
     }
     restore_print_error(restore->err.text);
     restore->excluded[restore->plan_options.without_count++] = (struct sr_plan_without){
-        .kind = (enum sr_archive_kind)failed->said->kind, .sequence = failed->said->sequence};
+        .kind = (enum sr_archive_kind)failed->body->kind, .sequence = failed->body->sequence};
     restore->plan_options.without = restore->excluded;
     restore->needs_replan = true;
 }

@@ -34,7 +34,7 @@ static void print_full_backups(const struct sr_plan *plan)
 {
     char when[SR_RFC3339_CHARS];
     for (size_t i = 0; i < plan->full_count; i++) {
-        const Strongroom__Manifest *manifest = plan->full[i]->said;
+        const Strongroom__Manifest *manifest = plan->full[i]->body;
         output_result(NULL, "  %c snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
                       plan->full[i] == sr_plan_base(plan) ? '*' : ' ', manifest->sequence,
                       manifest->until_revision, sr_rfc3339_text(sr_plan_time(plan->full[i]), when),
@@ -45,7 +45,7 @@ static void print_full_backups(const struct sr_plan *plan)
 static void print_steps(const struct sr_plan *plan)
 {
     char when[SR_RFC3339_CHARS];
-    const Strongroom__Manifest *base = sr_plan_base(plan)->said;
+    const Strongroom__Manifest *base = sr_plan_base(plan)->body;
     output_result(NULL, "reaches      revision %" PRId64 " of %s\n", plan->reach_revision,
                   sr_rfc3339_text(plan->reach_ms, when));
     output_result(json_pack("{ss sI sI sI}", "type", "plan", "snapshot", (json_int_t)base->sequence,
@@ -66,7 +66,7 @@ void restore_print_plan(const struct sr_plan *plan)
     print_clusters(plan);
     if (plan->full_count > 0) {
         output_result(NULL, "name         %s\n",
-                      plan->full[plan->full_count - 1]->said->cluster_name);
+                      plan->full[plan->full_count - 1]->body->cluster_name);
         output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", plan->fingerprint),
                       "signed by    %s\n", plan->fingerprint);
         print_full_backups(plan);
@@ -74,12 +74,12 @@ void restore_print_plan(const struct sr_plan *plan)
     if (plan->step_count > 0) {
         print_steps(plan);
     }
-    for (size_t i = 0; i < plan->note_count; i++) {
-        output_result(json_pack("{ss ss}", "type", "note", "note", plan->notes[i]), "note: %s\n",
-                      plan->notes[i]);
+    for (size_t i = 0; i < plan->warning_count; i++) {
+        output_result(json_pack("{ss ss}", "type", "note", "note", plan->warnings[i]), "note: %s\n",
+                      plan->warnings[i]);
     }
-    if (plan->notes_lost > 0) {
-        output_result(NULL, "note: and %zu more\n", plan->notes_lost);
+    if (plan->warnings_dropped > 0) {
+        output_result(NULL, "note: and %zu more\n", plan->warnings_dropped);
     }
     fflush(stdout);
 }
@@ -119,7 +119,7 @@ void restore_progress_stage(void *arg, size_t number, uint64_t bytes)
 {
     struct restore_progress *progress = arg;
     for (; progress->step < number; progress->step++) {
-        progress->previous_bytes += progress->plan->steps[progress->step]->said->size;
+        progress->previous_bytes += progress->plan->steps[progress->step]->body->size;
     }
     print_progress(progress, "restoring archive", number + 1, progress->previous_bytes + bytes);
 }

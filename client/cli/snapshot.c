@@ -142,12 +142,12 @@ static bool is_done(const struct expected *expected, const Strongroom__OffsiteRe
     return true;
 }
 
-/* Tell @reason, unless it is empty or was @told last. */
-static void warn_once(const char *subject, const char *reason, char told[SR_ERR_TEXT_MAX])
+/* Tell @reason, unless it is empty or was @last_warning last. */
+static void warn_once(const char *subject, const char *reason, char last_warning[SR_ERR_TEXT_MAX])
 {
-    if (*reason != 0 && strncmp(reason, told, SR_ERR_TEXT_MAX - 1) != 0) {
+    if (*reason != 0 && strncmp(reason, last_warning, SR_ERR_TEXT_MAX - 1) != 0) {
         output_warning("%s: the last try failed: %s; still waiting", subject, reason);
-        (void)snprintf(told, SR_ERR_TEXT_MAX, "%s", reason);
+        (void)snprintf(last_warning, SR_ERR_TEXT_MAX, "%s", reason);
     }
 }
 
@@ -155,7 +155,7 @@ static int await_backups(struct arguments *arguments, const struct expected *exp
                          struct sr_err *err)
 {
     uint64_t give_up_ns = sr_clock_monotonic_ns() + arguments->patience_s * UINT64_C(1000000000);
-    char told[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {""}; /* the last: of the cluster */
+    char last_warning[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {""}; /* the last: of the cluster */
     while (sr_clock_monotonic_ns() < give_up_ns) {
         sr_arena_reset(&arguments->remote.arena);
         const BackupStatus *status = fetch_status(&arguments->remote, err);
@@ -172,11 +172,11 @@ static int await_backups(struct arguments *arguments, const struct expected *exp
             return EXIT_DONE;
         }
         warn_once("asking the cluster", status == NULL ? err->text : "",
-                  told[SR_BACKUP_TARGETS_MAX]);
+                  last_warning[SR_BACKUP_TARGETS_MAX]);
         for (size_t i = 0; status != NULL && i < expected->count; i++) {
             const Strongroom__OffsiteChain *chain =
                 backup_find_chain(status->record, expected->names[i], 'F');
-            warn_once(expected->names[i], chain == NULL ? "" : chain->failure, told[i]);
+            warn_once(expected->names[i], chain == NULL ? "" : chain->failure, last_warning[i]);
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }

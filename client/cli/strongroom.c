@@ -79,7 +79,7 @@ const struct command commands[] = {
      "test with a recovery key whether the newest snapshot can be restored"},
     {"verify", command_verify, "compare all snapshots that were shipped with their signatures"},
     {"check", command_check, "read and authenticate all data of a stopped node"},
-    {"evidence", command_evidence, "answer an inspector's questions on one page"},
+    {"evidence", command_report, "answer an inspector's questions on one page"},
     {"debug", command_debug, "write an archive about a node, for a bug report"},
     {"completion", command_completion, "print the completion script for bash, zsh or fish"},
     {"manual", command_manual, "write the man pages"},

@@ -129,7 +129,7 @@ static void clear_line(const struct arguments *arguments)
 static void on_archive(void *arg, const struct sr_manifest *manifest, const char *fault)
 {
     struct arguments *arguments = arg;
-    const Strongroom__Manifest *body = manifest->said;
+    const Strongroom__Manifest *body = manifest->body;
     char when[SR_RFC3339_CHARS];
     clear_line(arguments);
     if (fault != NULL) {

@@ -22,7 +22,7 @@
 
 struct wait {
     struct sr_remote remote;
-    struct sr_remote own; /* calls the member at its own client URLs */
+    struct sr_remote direct; /* calls the member at its own client URLs */
     const char *member;
     int64_t patience_s;
     struct sr_err reason; /* why the member is not ready yet */
@@ -38,41 +38,41 @@ static void print_help(void)
          "  --for SECONDS        give up after this time (default 600)\n" REMOTE_HELP);
 }
 
-static int not_yet(struct wait *wait, const Member *member, const char *why)
+static int not_ready(struct wait *wait, const Member *member, const char *reason)
 {
-    return sr_err_set(&wait->reason, SR_AGAIN, "%s: %s", member_name(member), why);
+    return sr_err_set(&wait->reason, SR_AGAIN, "%s: %s", member_name(member), reason);
 }
 
-static int judge_member(struct wait *wait, const Members *members, const Member *member)
+static int check_member(struct wait *wait, const Members *members, const Member *member)
 {
     if (!members->has_progress || members->progress_age_ms > FRESH_MS) {
-        return not_yet(wait, member, "it runs, but has not heard from a leader yet");
+        return not_ready(wait, member, "it runs, but has not heard from a leader yet");
     }
     if (member->role != member->wanted) {
-        return not_yet(wait, member, "it is not a voter yet");
+        return not_ready(wait, member, "it is not a voter yet");
     }
     if (!member->caught_up) {
-        return not_yet(wait, member, "it has not caught up yet");
+        return not_ready(wait, member, "it has not caught up yet");
     }
     return SR_OK;
 }
 
-static int ask_itself(struct wait *wait, const Member *known)
+static int poll_member(struct wait *wait, const Member *known)
 {
-    sr_arena_reset(&wait->own.arena);
-    sr_remote_redirect(&wait->own, known->client_urls, known->n_client_urls);
-    const Members *members = members_fetch(&wait->own, &wait->reason);
+    sr_arena_reset(&wait->direct.arena);
+    sr_remote_redirect(&wait->direct, known->client_urls, known->n_client_urls);
+    const Members *members = members_fetch(&wait->direct, &wait->reason);
     if (members == NULL) {
         return SR_AGAIN;
     }
     const Member *member = members_by_id(members, known->id);
     if (member == NULL || members->header == NULL || members->header->member_id != known->id) {
-        return sr_err_set(&wait->reason, SR_AGAIN, "%s: another node answers", wait->own.last_endpoint);
+        return sr_err_set(&wait->reason, SR_AGAIN, "%s: another node answers", wait->direct.last_endpoint);
     }
-    return judge_member(wait, members, member);
+    return check_member(wait, members, member);
 }
 
-static int ask_cluster(struct wait *wait)
+static int poll_cluster(struct wait *wait)
 {
     sr_arena_reset(&wait->remote.arena);
     const Members *members = members_fetch(&wait->remote, &wait->reason);
@@ -82,15 +82,15 @@ static int ask_cluster(struct wait *wait)
         return SR_AGAIN;
     }
     if (member->n_client_urls == 0) {
-        return not_yet(wait, member, "no node has taken the place yet");
+        return not_ready(wait, member, "no node has taken the place yet");
     }
-    return ask_itself(wait, member);
+    return poll_member(wait, member);
 }
 
 static int wait_until_ready(struct wait *wait)
 {
     uint64_t end_ns = sr_clock_monotonic_ns() + (uint64_t)wait->patience_s * UINT64_C(1000000000);
-    while (ask_cluster(wait) != SR_OK) {
+    while (poll_cluster(wait) != SR_OK) {
         /* More tries with a wrong password would lock the user out. */
         if (sr_clock_monotonic_ns() > end_ns || wait->remote.code == STRONGROOM_UNAUTHENTICATED) {
             (void)sr_err_prefix(&wait->reason, "gave up");
@@ -138,14 +138,14 @@ int command_member_wait(int argc, char **argv)
     }
     code = sr_remote_open(&wait.remote, "strongroom member wait");
     if (code == EXIT_DONE) {
-        sr_remote_open_like(&wait.own, &wait.remote);
+        sr_remote_open_like(&wait.direct, &wait.remote);
         code = wait_until_ready(&wait);
         if (code == EXIT_DONE) {
             output_result(json_pack("{ss ss}", "done", "ready", "name", wait.member),
                           "%s is ready\n", wait.member);
         }
     }
-    sr_remote_close(&wait.own);
+    sr_remote_close(&wait.direct);
     sr_remote_close(&wait.remote);
     return code;
 }

@@ -253,7 +253,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **s
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
     if (info != NULL) {
-        sr_admin_tls_ask(info->tls_session, admin->options.open_probes);
+        sr_admin_tls_request_certificate(info->tls_session, admin->options.open_probes);
     }
 }
 

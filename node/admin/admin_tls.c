@@ -74,7 +74,7 @@ void sr_admin_tls_close(struct sr_admin_tls *tls)
     *tls = (struct sr_admin_tls){0};
 }
 
-void sr_admin_tls_ask(gnutls_session_t session, bool is_optional)
+void sr_admin_tls_request_certificate(gnutls_session_t session, bool is_optional)
 {
     gnutls_certificate_server_set_request(session,
                                           is_optional ? GNUTLS_CERT_REQUEST : GNUTLS_CERT_REQUIRE);

@@ -32,7 +32,7 @@ int sr_admin_tls_read(const struct sr_tls_files *files, struct sr_admin_tls *ret
 void sr_admin_tls_close(struct sr_admin_tls *tls);
 
 /* Before the handshake: ask for a client certificate. It fails without one, unless @is_optional. */
-void sr_admin_tls_ask(gnutls_session_t session, bool is_optional);
+void sr_admin_tls_request_certificate(gnutls_session_t session, bool is_optional);
 /* After the handshake: whether the CA signed the client's certificate, it is valid now and not
  * revoked, and it is meant for clients. The port's own certificate counts, too: `strongroom debug`
  * has no other. */

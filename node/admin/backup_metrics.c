@@ -89,8 +89,8 @@ static bool duration(const struct sr_backup_page *backup, const struct sr_backup
     const Strongroom__OffsiteEntry *newest =
         kind == SR_ARCHIVE_FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
     int64_t own = sr_gauge_read(&job_of(target, kind)->last_duration_ms);
-    bool told = newest != NULL && newest->ended_ms > newest->begun_ms;
-    *ret = (told ? (double)(newest->ended_ms - newest->begun_ms) : (double)own) / 1000;
+    bool has_duration = newest != NULL && newest->ended_ms > newest->begun_ms;
+    *ret = (has_duration ? (double)(newest->ended_ms - newest->begun_ms) : (double)own) / 1000;
     return true;
 }
 

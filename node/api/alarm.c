@@ -17,23 +17,23 @@ static void fill_alarm(Etcdserverpb__AlarmMember *out, uint64_t member,
     out->alarm = type;
 }
 
-static bool is_asked(Etcdserverpb__AlarmType asked, uint32_t type)
+static bool matches_type(Etcdserverpb__AlarmType requested, uint32_t type)
 {
-    return asked == ETCDSERVERPB__ALARM_TYPE__NONE || (uint32_t)asked == type;
+    return requested == ETCDSERVERPB__ALARM_TYPE__NONE || (uint32_t)requested == type;
 }
 
 size_t service_alarms(const struct sr_service *service, Etcdserverpb__AlarmType type,
                       Etcdserverpb__AlarmMember out[SERVICE_ALARMS_MAX])
 {
     const struct sr_service_context *context = service->context;
-    bool own = is_asked(type, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !service_has_space(context);
+    bool own = matches_type(type, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !service_has_space(context);
     size_t count = 0;
     if (sr_store_alarms(context->store) != 0) {
         Strongroom__ClusterRecord *record = service_record(service);
         sr_check(record->n_alarms <= SR_ALARMS_MAX);
         for (size_t i = 0; i < record->n_alarms; i++) {
             const Strongroom__AlarmRecord *alarm = record->alarms[i];
-            if (is_asked(type, alarm->alarm)) {
+            if (matches_type(type, alarm->alarm)) {
                 fill_alarm(&out[count++], alarm->member_id, (Etcdserverpb__AlarmType)alarm->alarm);
                 own = own && (alarm->member_id != context->member_id ||
                               alarm->alarm != ETCDSERVERPB__ALARM_TYPE__NOSPACE);

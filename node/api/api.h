@@ -67,7 +67,7 @@ struct sr_service_context {
     /* Make a page for a client, as sr_rpc_handler.on_page. Any thread. NULL: there are none. */
     bool (*page)(void *arg, struct sr_rpc_page *page);
     /* Ask this node to stop gracefully. Any thread. */
-    void (*ask_stop)(void *arg);
+    void (*request_stop)(void *arg);
     /* Read the configuration again. It blocks. Any thread but a loop. */
     int (*reload)(void *arg, struct sr_config_changes *changes, struct sr_err *err);
     /* Begin to seal this node. It sets *sealing and returns at once. Any thread. */

@@ -64,7 +64,7 @@ void service_user_unlock(struct sr_service *service, struct sr_call *call,
 void service_user_password(struct sr_service *service, struct sr_call *call,
                            ProtobufCMessage *message);
 /* Let a thread hash @password, or check it if @hash is not NULL. @then gets @tag and the answer. */
-void service_password_ask(struct sr_service *service, struct sr_call *call, const char *user,
+void api_password_submit(struct sr_service *service, struct sr_call *call, const char *user,
                           const char *password, const char *hash, uint64_t tag, service_then then);
 
 /* login.c */
@@ -80,6 +80,6 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
 void service_users_tick(struct sr_service *service, uint64_t now_ns);
 /* Propose @change on this node's own account. No call waits for its outcome. False: consensus has
  * not accepted it. */
-bool service_tell(struct sr_service *service, Strongroom__AuthChange *change);
+bool api_propose_auth_async(struct sr_service *service, Strongroom__AuthChange *change);
 
 #endif

@@ -17,7 +17,7 @@
 
 #define BCRYPT_BYTES 60
 
-void service_password_ask(struct sr_service *service, struct sr_call *call, const char *user,
+void api_password_submit(struct sr_service *service, struct sr_call *call, const char *user,
                           const char *password, const char *hash, uint64_t tag, service_then then)
 {
     struct service_pending *pending = service_pending_add(service, call, SERVICE_HASH);
@@ -127,7 +127,7 @@ void service_user_password(struct sr_service *service, struct sr_call *call,
                                     text)) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
     } else {
-        service_password_ask(service, call, request.user, *request.password, NULL, 0, use_hash);
+        api_password_submit(service, call, request.user, *request.password, NULL, 0, use_hash);
         sr_secret_wipe(*request.password, strlen(*request.password));
     }
 }

@@ -19,7 +19,7 @@ static void begin_drain(struct sr_service *service, struct sr_call *call, bool f
     sr_log(SR_LOG_INFO, "audit", "asked to drain", "actor=\"%s\" forced=%d", call->actor, forced);
     Strongroom__V1__DrainResponse response = STRONGROOM__V1__DRAIN_RESPONSE__INIT;
     service_reply(service, call, 0, &response.base);
-    service->context->ask_stop(service->context->arg);
+    service->context->request_stop(service->context->arg);
 }
 
 static void on_lock_acquired(struct sr_service *service, struct sr_call *call, uint64_t member,

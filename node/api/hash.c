@@ -12,7 +12,7 @@
 
 struct hash_job {
     struct service_job job;
-    int64_t asked;              /* the revision; 0: the newest */
+    int64_t revision;              /* the revision; 0: the newest */
     struct sr_etcd_hash result; /* these two: once the thread has ended */
     int status;
 };
@@ -35,7 +35,7 @@ static void run_hash(struct service_job *job)
     struct sr_err err = {0};
     own->status = service_job_wait_flushed(job, &err);
     if (own->status == SR_OK) {
-        own->status = sr_etcd_hash(job->store, own->asked, &job->stopping, &own->result, &err);
+        own->status = sr_etcd_hash(job->store, own->revision, &job->stopping, &own->result, &err);
     }
     if (own->status != SR_OK && !atomic_load(&job->stopping)) {
         sr_log(SR_LOG_WARN, "service", "no hash for etcd", "reason=\"%s\"", err.text);
@@ -104,7 +104,7 @@ void service_hash_kv(struct sr_service *service, struct sr_call *call, ProtobufC
         return;
     }
     struct hash_job *own = sr_zalloc(sizeof(*own));
-    own->asked = revision > 0 ? revision : 0;
+    own->revision = revision > 0 ? revision : 0;
     if (!service_job_begin(service, &own->job, call, &kind)) {
         sr_free(own);
     }

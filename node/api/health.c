@@ -42,15 +42,15 @@ void service_health(struct sr_service *service, struct sr_call *call, ProtobufCM
 
 struct health_watch {
     struct service_stream stream;
-    serving_status told;
+    serving_status reported;
     bool is_unknown; /* nobody has the service that it asked for, and nobody ever will */
 };
 
-static void tell_status(struct sr_service *service, struct health_watch *watch,
+static void send_status(struct sr_service *service, struct health_watch *watch,
                         serving_status status)
 {
-    if (status != watch->told && sr_call_send(watch->stream.call, pack_status(service, status))) {
-        watch->told = status;
+    if (status != watch->reported && sr_call_send(watch->stream.call, pack_status(service, status))) {
+        watch->reported = status;
     }
 }
 
@@ -58,7 +58,7 @@ static void health_tick(struct sr_service *service, struct service_stream *strea
 {
     (void)now_ns;
     struct health_watch *watch = sr_container(stream, struct health_watch, stream);
-    tell_status(service, watch, watch->is_unknown ? SERVICE_UNKNOWN : status_now(service));
+    send_status(service, watch, watch->is_unknown ? SERVICE_UNKNOWN : status_now(service));
 }
 
 static void health_free(struct sr_service *service, struct service_stream *stream)

@@ -127,7 +127,7 @@ void service_delete_range(struct sr_service *service, struct sr_call *call,
                           ProtobufCMessage *message);
 void service_txn(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
 /* Ask for a read index for @pending, or fail it. */
-void service_read_ask(struct sr_service *service, struct service_pending *pending);
+void api_read_index(struct sr_service *service, struct service_pending *pending);
 void api_read_on_result(struct sr_service *service, struct service_pending *pending,
                            const struct sr_result *result);
 /* Read for one turn, and ask for another one if there is more. */
@@ -275,7 +275,7 @@ bool service_has_leases(const struct sr_service *service);
 void service_propose_lease(struct sr_service *service, struct sr_call *call,
                            Strongroom__LeaseChange *change);
 /* Ask for a read index for @pending, and the leader for leases. False: the call has failed. */
-bool service_leases_ask(struct sr_service *service, struct service_pending *pending,
+bool api_leases_read_index(struct sr_service *service, struct service_pending *pending,
                         const int64_t *ids, size_t count, bool renews);
 /* lease_renewals.c */
 void service_lease_keep_alive(struct sr_service *service, struct sr_call *call,

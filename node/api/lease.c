@@ -74,10 +74,10 @@ void service_lease_time_to_live(struct sr_service *service, struct sr_call *call
     }
     pending->lease = request->id;
     pending->with_keys = request->keys;
-    (void)service_leases_ask(service, pending, &request->id, 1, false);
+    (void)api_leases_read_index(service, pending, &request->id, 1, false);
 }
 
-bool service_leases_ask(struct sr_service *service, struct service_pending *pending,
+bool api_leases_read_index(struct sr_service *service, struct service_pending *pending,
                         const int64_t *ids, size_t count, bool renews)
 {
     struct sr_read *read = sr_zalloc(sizeof(*read));

@@ -14,7 +14,7 @@
 struct renewals {
     struct service_stream stream;
     struct sr_buf ids; /* int64_t of each that is not answered, oldest first */
-    size_t asked;      /* how many of them consensus has, or had last */
+    size_t in_flight;      /* how many of them consensus has, or had last */
     bool is_full;      /* the client's next message was refused */
     bool is_closing;   /* the client sends no more */
     uint64_t stuck_ns; /* since when the oldest has made no progress; 0: it has not been asked */
@@ -26,7 +26,7 @@ static size_t count_of(const struct renewals *renewals)
 }
 
 /* Ask about all that wait, unless some are being asked about. False: the stream has failed. */
-static bool ask(struct sr_service *service, struct renewals *renewals)
+static bool submit_renewals(struct sr_service *service, struct renewals *renewals)
 {
     struct sr_call *call = renewals->stream.call;
     if (call->state != NULL || count_of(renewals) == 0) {
@@ -37,9 +37,9 @@ static bool ask(struct sr_service *service, struct renewals *renewals)
         service_stream_fail(service, &renewals->stream, SR_API_TOO_MANY_REQUESTS);
         return false;
     }
-    renewals->asked = count_of(renewals);
-    return service_leases_ask(service, pending, (const int64_t *)(void *)renewals->ids.data,
-                              renewals->asked, true);
+    renewals->in_flight = count_of(renewals);
+    return api_leases_read_index(service, pending, (const int64_t *)(void *)renewals->ids.data,
+                              renewals->in_flight, true);
 }
 
 static bool take_renewal(struct sr_service *service, struct service_stream *stream,
@@ -52,7 +52,7 @@ static bool take_renewal(struct sr_service *service, struct service_stream *stre
         return false;
     }
     sr_buf_append(&renewals->ids, &id, sizeof(id));
-    (void)ask(service, renewals);
+    (void)submit_renewals(service, renewals);
     return true;
 }
 
@@ -105,7 +105,7 @@ void api_keepalive_on_result(struct sr_service *service, struct service_pending 
     sr_consensus_info(service->context->consensus, &info);
     const int64_t *ids = (const int64_t *)(void *)renewals->ids.data;
     size_t done = 0;
-    for (; done < renewals->asked; done++) {
+    for (; done < renewals->in_flight; done++) {
         uint64_t left_ms =
             done < result->lease_count ? result->leases[done].left_ms : SR_LEASE_UNKNOWN;
         if (!send_response(service, renewals, ids[done], left_ms, info.term)) {
@@ -117,7 +117,7 @@ void api_keepalive_on_result(struct sr_service *service, struct service_pending 
         renewals->stuck_ns = 0;
     }
     /* If some could not be answered, the next tick asks again. */
-    if (done < renewals->asked || ask(service, renewals)) {
+    if (done < renewals->in_flight || submit_renewals(service, renewals)) {
         go_on(service, renewals);
     }
 }
@@ -141,7 +141,7 @@ static void tick(struct sr_service *service, struct service_stream *stream, uint
     if (now_ns - renewals->stuck_ns > patience_ns) {
         service_stream_fail(service, stream, SR_API_TIMED_OUT);
     } else {
-        (void)ask(service, renewals);
+        (void)submit_renewals(service, renewals);
     }
 }
 

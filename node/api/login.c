@@ -239,7 +239,7 @@ static bool flush_failure(struct sr_service *service)
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
     change.failed_login = user;
-    if (user[0] != 0 && service_tell(service, &change)) {
+    if (user[0] != 0 && api_propose_auth_async(service, &change)) {
         user[0] = 0;
     }
     return user[0] == 0;
@@ -334,7 +334,7 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
         user = NULL;
     }
     if (user == NULL || known == NULL) {
-        service_password_ask(service, call, request->name, request->password,
+        api_password_submit(service, call, request->name, request->password,
                              user == NULL ? "" : user->hash, user == NULL ? NO_USER : user->since,
                              on_checked);
     } else if (known->number != 0 && !sr_access_has_failed(service->access, user->name) &&

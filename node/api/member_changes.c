@@ -58,7 +58,7 @@ void api_reject_after_catch_up(struct sr_service *service, struct sr_call *call,
         return;
     }
     pending->change.tries = service->tries;
-    service_read_ask(service, pending);
+    api_read_index(service, pending);
 }
 
 #define ETCD_SERVICE "/etcdserverpb."

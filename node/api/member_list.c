@@ -41,14 +41,14 @@ static void reply_members(struct sr_service *service, struct sr_call *call)
     Etcdserverpb__Member *pointers[SR_MEMBERS_MAX];
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    bool told = service_progress(service, progress, &count);
+    bool has_progress = service_progress(service, progress, &count);
     Strongroom__ClusterRecord *record = service_record(service);
     sr_check(record->n_members <= SR_MEMBERS_MAX);
     for (size_t i = 0; i < record->n_members; i++) {
         const Strongroom__MemberRecord *member = record->members[i];
         const struct sr_member_progress *one =
-            told ? service_progress_find(progress, count, member->id) : NULL;
-        bool is_voter = told ? one != NULL && one->role == SR_ROLE_VOTER : member->voter;
+            has_progress ? service_progress_find(progress, count, member->id) : NULL;
+        bool is_voter = has_progress ? one != NULL && one->role == SR_ROLE_VOTER : member->voter;
         describe_member(member, !is_voter, &listed[i]);
         pointers[i] = &listed[i].member;
     }
@@ -72,7 +72,7 @@ void service_member_list(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
         return;
     }
-    service_read_ask(service, pending);
+    api_read_index(service, pending);
 }
 
 void api_members_on_result(struct sr_service *service, struct service_pending *pending)

@@ -40,7 +40,7 @@ static bool send_unsent(struct service_errand *errand)
 }
 
 /* A client that is slow hears only the newest. */
-static void tell(struct observer *observer, int64_t revision, Mvccpb__KeyValue *leader)
+static void send_leader(struct observer *observer, int64_t revision, Mvccpb__KeyValue *leader)
 {
     V3electionpb__LeaderResponse response = V3ELECTIONPB__LEADER_RESPONSE__INIT;
     response.kv = leader;
@@ -59,7 +59,7 @@ static bool take_events(struct service_errand *errand, const Etcdserverpb__Watch
             message->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
             return true;
         }
-        tell(observer, message->header->revision, message->events[i]->kv);
+        send_leader(observer, message->header->revision, message->events[i]->kv);
     }
     return false;
 }
@@ -89,7 +89,7 @@ static void take_leader(struct service_errand *errand)
         Etcdserverpb__RangeRequest all = service_queue_range(
             &observer->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
         if (observer->has_leader) {
-            tell(observer, revision, found->kvs[0]);
+            send_leader(observer, revision, found->kvs[0]);
             all.key = found->kvs[0]->key;
             all.range_end = (ProtobufCBinaryData){0};
         }

@@ -61,7 +61,7 @@ void service_range_stream(struct sr_service *service, struct sr_call *call,
     } else if (request->serializable) {
         service_range_stream_begin(service, pending);
     } else {
-        service_read_ask(service, pending);
+        api_read_index(service, pending);
     }
 }
 

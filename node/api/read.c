@@ -48,7 +48,7 @@ static void make_ready(struct sr_service *service, struct service_pending *pendi
     service_go_on(service);
 }
 
-void service_read_ask(struct sr_service *service, struct service_pending *pending)
+void api_read_index(struct sr_service *service, struct service_pending *pending)
 {
     struct sr_read *read = sr_zalloc(sizeof(*read));
     read->origin = service->origin;
@@ -76,7 +76,7 @@ void service_range(struct sr_service *service, struct sr_call *call, ProtobufCMe
     if (request->serializable || call->is_recorded) { /* its entry was as good as a read index */
         make_ready(service, pending);
     } else {
-        service_read_ask(service, pending);
+        api_read_index(service, pending);
     }
 }
 
@@ -103,7 +103,7 @@ void service_txn(struct sr_service *service, struct sr_call *call, ProtobufCMess
     if (writes || sr_txn_is_serializable(request) || call->is_recorded) {
         make_ready(service, pending);
     } else {
-        service_read_ask(service, pending);
+        api_read_index(service, pending);
     }
 }
 

@@ -163,8 +163,8 @@ struct sr_service {
     struct service_audit *audit;
     uint64_t own_origin; /* of commands that this loop proposes on its own account */
     uint64_t own_sequence;
-    uint64_t rules_told_ns;
-    uint64_t uses_told_ns;
+    uint64_t rules_checked_ns;
+    uint64_t uses_reported_ns;
 
     struct sr_log_rate denials;
 };

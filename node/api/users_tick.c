@@ -13,15 +13,15 @@
 
 #define SECOND_NS UINT64_C(1000000000)
 /* How often uses are told, at most. */
-#define USES_MS 60000
+#define USE_REPORT_MS 60000
 
-bool service_tell(struct sr_service *service, Strongroom__AuthChange *change)
+bool api_propose_auth_async(struct sr_service *service, Strongroom__AuthChange *change)
 {
-    char nobody[] = "";
+    char no_actor[] = "";
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.origin = service->own_origin; /* nobody has it: there will be no answer */
     command.sequence = ++service->own_sequence;
-    command.actor = nobody;
+    command.actor = no_actor;
     command.wall_ms = sr_clock_wall_ms();
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
     command.auth = change;
@@ -38,7 +38,7 @@ bool service_tell(struct sr_service *service, Strongroom__AuthChange *change)
 
 /* Whether the leader should replicate its rules. With login.required they open the cluster to
  * clients, so they wait for the audit log if that is configured. */
-static bool are_rules_due(struct sr_service *service)
+static bool should_propose_rules(struct sr_service *service)
 {
     const Strongroom__UsersRecord *record = sr_access_record(service->access);
     const Strongroom__LoginRules *rules = &service->context->login_rules;
@@ -48,15 +48,15 @@ static bool are_rules_due(struct sr_service *service)
     return record->epoch > 0 && !sr_login_rules_equal(record->rules, rules);
 }
 
-static void tell_rules(struct sr_service *service)
+static void propose_rules(struct sr_service *service)
 {
     struct sr_consensus_info info;
     sr_consensus_info(service->context->consensus, &info);
-    if (info.is_leader && are_rules_due(service)) {
+    if (info.is_leader && should_propose_rules(service)) {
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
         change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_RULES;
         change.rules = service_unconst(&service->context->login_rules);
-        (void)service_tell(service, &change);
+        (void)api_propose_auth_async(service, &change);
     }
 }
 
@@ -64,10 +64,10 @@ static void tell_rules(struct sr_service *service)
 static uint64_t lag_max_ms(const struct sr_service *service)
 {
     uint64_t quarter_ms = service_login_rules(service)->token_idle_ms / 4;
-    return quarter_ms < USES_MS ? quarter_ms : USES_MS;
+    return quarter_ms < USE_REPORT_MS ? quarter_ms : USE_REPORT_MS;
 }
 
-static void tell_uses(struct sr_service *service)
+static void report_uses(struct sr_service *service)
 {
     size_t count = 0;
     const struct sr_user_session *sessions = sr_access_sessions(service->access, &count);
@@ -89,7 +89,7 @@ static void tell_uses(struct sr_service *service)
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
         change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USES;
         change.uses = &all;
-        (void)service_tell(service, &change);
+        (void)api_propose_auth_async(service, &change);
     }
     sr_free(uses);
     sr_free(pointers);
@@ -97,15 +97,15 @@ static void tell_uses(struct sr_service *service)
 
 void service_users_tick(struct sr_service *service, uint64_t now_ns)
 {
-    if (now_ns < service->rules_told_ns + SECOND_NS ||
+    if (now_ns < service->rules_checked_ns + SECOND_NS ||
         !service_acts_at(service, SR_FEATURE_LEVEL_LEASES)) {
         return;
     }
     service_access_catch_up(service);
-    service->rules_told_ns = now_ns;
-    tell_rules(service);
-    if (now_ns >= service->uses_told_ns + lag_max_ms(service) * (SECOND_NS / 1000)) {
-        service->uses_told_ns = now_ns;
-        tell_uses(service);
+    service->rules_checked_ns = now_ns;
+    propose_rules(service);
+    if (now_ns >= service->uses_reported_ns + lag_max_ms(service) * (SECOND_NS / 1000)) {
+        service->uses_reported_ns = now_ns;
+        report_uses(service);
     }
 }

@@ -70,7 +70,7 @@ static bool create_watcher(struct service_watches *watches, struct watch_stream 
     struct sr_interval interval = interval_of(request);
     const char *reason = NULL;
     enum watch_permission permission =
-        watch_ask(watches, stream, &interval, request->start_revision, &reason);
+        watch_authorize(watches, stream, &interval, request->start_revision, &reason);
     if (permission != WATCH_PERMITTED) {
         return permission == WATCH_REJECTED && reject_watcher(watches, stream, published, reason);
     }
@@ -121,7 +121,7 @@ static bool cancel_watcher(struct service_watches *watches, struct watch_stream 
 
 /* Tell how far all watchers of the call are, if all are in sync. Otherwise say nothing: the client
  * asks again. */
-static bool tell_progress(struct service_watches *watches, struct watch_stream *stream)
+static bool send_progress(struct service_watches *watches, struct watch_stream *stream)
 {
     watches->has_news = true;
     service_watches_turn(watches->service);
@@ -154,7 +154,7 @@ static bool take_request(struct service_watches *watches, struct watch_stream *s
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST:
         return cancel_watcher(watches, stream, request->cancel_request->watch_id);
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
-        return tell_progress(watches, stream);
+        return send_progress(watches, stream);
     default:
         return true; /* etcd ignores what it does not know */
     }

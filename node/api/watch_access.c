@@ -30,7 +30,7 @@ static void format_rejection(enum sr_api_error error, char out[WATCH_REJECTION_M
 /* ---- Creating ---- */
 
 /* The node has caught up: the client's request comes again, and now a refusal counts. */
-static void ask_again(struct sr_service *service, struct sr_call *call, uint64_t tag,
+static void resume_request(struct sr_service *service, struct sr_call *call, uint64_t tag,
                       struct sr_result *result)
 {
 
@@ -61,9 +61,9 @@ static bool catch_up(struct sr_service *service, struct watch_stream *stream)
     if (pending == NULL) {
         return false;
     }
-    pending->then = ask_again;
+    pending->then = resume_request;
     pending->tag = 0;
-    service_read_ask(service, pending);
+    api_read_index(service, pending);
     return true;
 }
 
@@ -101,13 +101,13 @@ static enum watch_permission record_watcher(struct sr_service *service, struct s
     }
     const char *user = describe_watcher(service, call, interval, start_revision);
     enum sr_api_error error = service_audit_takes_read(service, call)
-                                  ? service_audit_await(service, call, user, ask_again)
+                                  ? service_audit_await(service, call, user, resume_request)
                                   : SR_API_NO_SPACE;
     *ret_reason = sr_api_error_text(error);
     return error == SR_API_NONE ? WATCH_LATER : WATCH_REJECTED;
 }
 
-enum watch_permission watch_ask(struct service_watches *watches, struct watch_stream *stream,
+enum watch_permission watch_authorize(struct service_watches *watches, struct watch_stream *stream,
                                 const struct sr_interval *interval, int64_t start_revision,
                                 const char **ret_reason)
 {

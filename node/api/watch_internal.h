@@ -67,7 +67,7 @@ struct watcher {
     bool is_future : 1; /* place is a start revision that the store may not have reached yet */
     bool with_previous : 1;
     bool fragments : 1;
-    bool tells_progress : 1;
+    bool progress_notify : 1;
     bool was_quiet : 1; /* no event since the progress was due last */
     bool no_puts : 1;
     bool no_deletes : 1;
@@ -157,7 +157,7 @@ void watch_take_first(struct service_watches *watches, struct watch_stream *watc
 enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_LATER };
 /* Whether the user of @stream may watch @interval. LATER: the request comes again by itself. If
  * REFUSED, *ret_reason is for the client, and valid until the next call. */
-enum watch_permission watch_ask(struct service_watches *watches, struct watch_stream *stream,
+enum watch_permission watch_authorize(struct service_watches *watches, struct watch_stream *stream,
                                 const struct sr_interval *interval, int64_t start_revision,
                                 const char **ret_reason);
 /* Whether the audit has a new policy, which covers what @stream watches. Then it must end, and its

@@ -13,7 +13,7 @@ static void notify(struct service_watches *watches, struct watch_stream *stream,
         struct watcher *watcher = sr_container(at, struct watcher, of_stream);
         Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
         response.watch_id = watcher->id;
-        if (watcher->tells_progress && (watcher->was_quiet || !only_quiet) &&
+        if (watcher->progress_notify && (watcher->was_quiet || !only_quiet) &&
             watcher_is_synced(watcher, revision) && !watch_is_blocked(stream, NULL)) {
             (void)watch_send(watches, stream, revision, &response);
         }

@@ -134,7 +134,7 @@ void watcher_add(struct service_watches *watches, struct watch_stream *stream, i
     watcher->is_future = start > published;
     watcher->with_previous = request->prev_kv;
     watcher->fragments = request->fragment;
-    watcher->tells_progress = request->progress_notify;
+    watcher->progress_notify = request->progress_notify;
     watcher->was_quiet = true;
     for (size_t i = 0; i < request->n_filters; i++) {
         watcher->no_puts |=

@@ -218,7 +218,7 @@ static int sign(struct sr_backup *backup, struct sr_manifest_draft *draft,
     if (status != SR_OK) {
         return status;
     }
-    sr_signers_tell(draft, catalog, secret->public_key);
+    sr_signers_fill(draft, catalog, secret->public_key);
     Strongroom__Manifest manifest = draft->manifest;
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
     if (backup->kind == SR_ARCHIVE_FULL && manifest.n_former_keys > 0 &&

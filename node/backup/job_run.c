@@ -146,7 +146,7 @@ static void tidy(struct sr_backup_job *job, uint64_t place)
 
 /* ---- All of it ---- */
 
-static void note_success(struct sr_backup_job *job, const struct sr_backup *backup)
+static void record_success(struct sr_backup_job *job, const struct sr_backup *backup)
 {
     uint64_t duration_ms = backup->ended_ms - backup->begun_ms;
     sr_count(&job->metrics.completed, 1);
@@ -175,7 +175,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
         if (!go_on) {
             atomic_store(&job->claim_number, 0);
         }
-        note_success(job, backup);
+        record_success(job, backup);
     } else if (status == SR_REJECTED) {
         if (job_fate_of(job, backup) == JOB_NOT_ENTERED) {
             sr_backup_undo(backup);

@@ -40,17 +40,17 @@ static int each_full(void *arg, const struct sr_target_object *object, struct sr
     return SR_OK;
 }
 
-static void tell_missing(struct sr_backup_job *job, uint64_t sequence, int64_t incremental_until,
+static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t incremental_until,
                          bool missing)
 {
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteMissing said = STRONGROOM__OFFSITE_MISSING__INIT;
+    Strongroom__OffsiteMissing report = STRONGROOM__OFFSITE_MISSING__INIT;
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING;
-    change.missing = &said;
-    said.target = job->config->name;
-    said.sequence = sequence;
-    said.changes_until = incremental_until;
-    said.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
+    change.missing = &report;
+    report.target = job->config->name;
+    report.sequence = sequence;
+    report.changes_until = incremental_until;
+    report.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
     sr_count(&job->metrics.missed, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "offsite",
            missing ? "what was shipped is not there any more" : "what was missing is there again",
@@ -79,7 +79,7 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Offs
         const Strongroom__OffsiteEntry *entry = catalog->entry[i];
         bool missing = seen.types[i] != both;
         if (strcmp(entry->target, seen.target) == 0 && missing != (entry->missing_ms != 0)) {
-            tell_missing(job, entry->sequence, 0, missing);
+            report_missing(job, entry->sequence, 0, missing);
         }
     }
     sr_free(seen.types);
@@ -114,7 +114,7 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Offs
     if (chain->since_revision != chain->until_revision &&
         (is_incremental_missing(job, place, chain->last_sequence, chain->until_revision) ||
          (is_needed && is_incremental_missing(job, place, job->looked_sequence, job->looked_revision)))) {
-        tell_missing(job, 0, chain->until_revision, true);
+        report_missing(job, 0, chain->until_revision, true);
     }
     job->looked_sequence = chain->last_sequence;
     job->looked_revision = chain->until_revision;

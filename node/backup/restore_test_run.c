@@ -64,7 +64,7 @@ static void put_off(struct restore_test_job *job, enum sr_restore_test_reason re
 static void publish_result(struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
                            const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *said = &result->said;
+    const Strongroom__Proof *body = &result->body;
     struct sr_err err = {0};
     Strongroom__OffsiteProven outcome = STRONGROOM__OFFSITE_PROVEN__INIT;
     if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
@@ -77,10 +77,10 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Offsi
     outcome.target = job->config->name;
     outcome.sequence = entry->sequence;
     outcome.archive_id = entry->archive_id;
-    outcome.now_ms = said->ended_ms;
-    outcome.duration_ms = said->ended_ms > said->begun_ms ? said->ended_ms - said->begun_ms : 0;
-    outcome.good = said->good;
-    outcome.reason = said->reason;
+    outcome.now_ms = body->ended_ms;
+    outcome.duration_ms = body->ended_ms > body->begun_ms ? body->ended_ms - body->begun_ms : 0;
+    outcome.good = body->good;
+    outcome.reason = body->reason;
     if (restore_test_publish(job, &outcome)) {
         job->failures_in_row = 0;
     } else {
@@ -88,22 +88,22 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Offsi
     }
 }
 
-static void note(struct restore_test_job *job, const struct sr_restore_test_result *result)
+static void log_result(struct restore_test_job *job, const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *said = &result->said;
-    sr_count(&job->metrics.fetched_bytes, said->bytes);
-    if (said->good) {
+    const Strongroom__Proof *body = &result->body;
+    sr_count(&job->metrics.fetched_bytes, body->bytes);
+    if (body->good) {
         sr_count(&job->metrics.passed, 1);
         sr_log(SR_LOG_INFO, "offsite", "a drill restored a snapshot",
                "target=%s sequence=%" PRIu64 " revision=%" PRId64 " versions=%" PRIu64
                " bytes=%" PRIu64 " duration_ms=%" PRIu64,
-               job->config->name, said->sequence, said->revision, result->versions, said->bytes,
-               said->ended_ms > said->begun_ms ? said->ended_ms - said->begun_ms : 0);
+               job->config->name, body->sequence, body->revision, result->versions, body->bytes,
+               body->ended_ms > body->begun_ms ? body->ended_ms - body->begun_ms : 0);
     } else {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_BAD], 1);
         sr_log(SR_LOG_ERROR, "offsite", "a snapshot cannot be restored",
-               "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, said->sequence,
-               said->reason);
+               "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, body->sequence,
+               body->reason);
     }
 }
 
@@ -173,7 +173,7 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRec
     sr_gauge_set(&job->metrics.in_progress, 0);
     sr_subjects_take_back(subjects);
     if (status == SR_OK) {
-        note(job, result);
+        log_result(job, result);
         publish_result(job, entry, result);
     } else if (!atomic_load(&job->tests->stopping)) {
         put_off(job, reason_of(status), err.text);

@@ -39,7 +39,7 @@ static uint64_t timeout_ns(const struct sr_restore_tests *tests)
 
 /* ---- Is a test due, and ours? ---- */
 
-static void note_newest(struct restore_test_job *job, const Strongroom__OffsiteEntry *newest)
+static void track_newest(struct restore_test_job *job, const Strongroom__OffsiteEntry *newest)
 {
     if (job->seen_sequence != newest->sequence) {
         job->seen_sequence = newest->sequence;
@@ -120,7 +120,7 @@ static void look_for_results(struct restore_test_job *job, const Strongroom__Off
         return;
     }
     job->place = sr_backup_prefix_id(catalog, job->config->name, tests->options.cluster_id);
-    note_newest(job, newest);
+    track_newest(job, newest);
     if (are_results_due(job, newest)) {
         job->results_ns = now_ns(tests);
         restore_test_import_all(job, catalog);

@@ -19,7 +19,7 @@
 
 /* ---- Another history ---- */
 
-static int note_revision(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static int track_max_revision(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     int64_t *highest = arg;
     struct sr_object_parts parts;
@@ -63,7 +63,7 @@ static int check_history(struct round *round, uint64_t index, struct sr_err *err
         sr_backup_prefix_id(round->catalog, keeper->config->name, round->wanted.cluster_id));
     int status = keeper->has_looked
                      ? SR_OK
-                     : sr_target_list(keeper->target, prefix, note_revision, &revision, err);
+                     : sr_target_list(keeper->target, prefix, track_max_revision, &revision, err);
     if (status == SR_OK && !has_reached(round, index, revision)) {
         status = catch_up(round, err);
     }

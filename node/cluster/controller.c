@@ -238,12 +238,12 @@ static size_t look_around(const struct sr_controller *controller,
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = 0;
-    size_t told = env_of(controller)->progress(env_of(controller)->arg, progress, &age_ms);
+    size_t progress_count = env_of(controller)->progress(env_of(controller)->arg, progress, &age_ms);
     size_t count = 0;
     if (age_ms > SR_PROGRESS_AGE_MS_MAX) {
         return 0;
     }
-    for (size_t i = 0; i < told; i++) {
+    for (size_t i = 0; i < progress_count; i++) {
         const Strongroom__MemberRecord *member = find_member(record, progress[i].id);
         if (member != NULL) {
             out[count++] =
@@ -285,7 +285,7 @@ static void prefer(struct sr_controller *controller, uint64_t now_ms, bool leads
     }
 }
 
-static void note_quarantine(struct sr_controller *controller)
+static void update_quarantine(struct sr_controller *controller)
 {
     bool quarantined = (sr_store_alarms(controller->options.store) & SR_ALARM_CORRUPT_HERE) != 0;
     if (quarantined && !controller->quarantined) {
@@ -313,8 +313,8 @@ bool sr_controller_tick(struct sr_controller *controller)
         return false;
     }
     atomic_store(&controller->feature_level, lowest_level(controller, record));
-    env->tell_level(env->arg, atomic_load(&controller->feature_level));
-    note_quarantine(controller);
+    env->set_feature_level(env->arg, atomic_load(&controller->feature_level));
+    update_quarantine(controller);
     keep_record(controller, now_ms, leads, record);
     sr_backup_secret_tick(&controller->backup_secret, &controller->options, leads,
                     atomic_load(&controller->feature_level), record);

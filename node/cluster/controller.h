@@ -43,7 +43,7 @@ struct sr_controller_env {
     enum sr_api_error (*compact)(void *arg, int64_t revision);
     enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
     /* The cluster's feature level. Called at each round. */
-    void (*tell_level)(void *arg, unsigned level);
+    void (*set_feature_level)(void *arg, unsigned level);
     /* Report a replica check to the leader, which may be this node. */
     void (*report)(void *arg, const struct sr_store_check *check);
     /* The newest report of each member. */

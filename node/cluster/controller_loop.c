@@ -110,7 +110,7 @@ static enum sr_api_error sample(void *arg, int64_t revision, uint64_t time_ms)
                                      loop->options.config->name, CHANGE_TIMEOUT_MS);
 }
 
-static void tell_level(void *arg, unsigned level)
+static void set_feature_level(void *arg, unsigned level)
 {
     const struct sr_controller_loop *loop = arg;
     sr_proposer_set_level(loop->options.proposer, level);
@@ -211,7 +211,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
                 .backup = backup,
                 .compact = compact,
                 .sample = sample,
-                .tell_level = tell_level,
+                .set_feature_level = set_feature_level,
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,

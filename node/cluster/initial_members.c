@@ -30,7 +30,7 @@ unsigned sr_initial_members_sort(const struct sr_config *config,
     return count;
 }
 
-void sr_initial_members_tell(const struct sr_config *config,
+void sr_initial_members_to_options(const struct sr_config *config,
                              struct sr_consensus_member members[SR_MEMBERS_MAX],
                              struct sr_consensus_options *ret)
 {

@@ -14,7 +14,7 @@ unsigned sr_initial_members_sort(const struct sr_config *config,
                                  const struct sr_config_member *sorted[SR_MEMBERS_MAX]);
 
 /* Fill in the options of consensus: the members, and the addresses that were set by hand. */
-void sr_initial_members_tell(const struct sr_config *config,
+void sr_initial_members_to_options(const struct sr_config *config,
                              struct sr_consensus_member members[SR_MEMBERS_MAX],
                              struct sr_consensus_options *ret);
 

@@ -8,7 +8,7 @@
 #include "node/consensus/loop.h"
 
 /* Keep the newest report of each member. A new member replaces the oldest report. */
-static void note(struct sr_consensus *consensus, const struct sr_replica_report *report)
+static void store_report(struct sr_consensus *consensus, const struct sr_replica_report *report)
 {
     struct sr_consensus_hashes *hashes = &consensus->hashes;
     size_t at = 0;
@@ -34,7 +34,7 @@ void sr_consensus_hashes_received(struct sr_consensus *consensus, uint64_t membe
         .member = member, .index = message->index, .revision = message->revision};
     if (message->hash.len == sizeof(report.hash)) {
         memcpy(report.hash, message->hash.data, sizeof(report.hash));
-        note(consensus, &report);
+        store_report(consensus, &report);
     }
 }
 
@@ -54,7 +54,7 @@ void sr_consensus_hashes_send(struct sr_consensus *consensus)
     }
     sr_core_info(consensus->core, &info);
     if (info.is_leader) {
-        note(consensus, &report);
+        store_report(consensus, &report);
     } else if (info.leader != 0 && consensus->peers != NULL) {
         message.index = report.index;
         message.revision = report.revision;

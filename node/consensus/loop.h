@@ -132,9 +132,9 @@ void sr_consensus_record_init(struct sr_consensus *consensus,
                               const struct sr_consensus_member *members, size_t count);
 void sr_consensus_record_sync(struct sr_consensus *consensus);
 /* Tell @member the record as applied. */
-void sr_consensus_record_tell(struct sr_consensus *consensus, uint64_t member);
+void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member);
 /* @member has told us its cluster record, @from. */
-void sr_consensus_record_heard(struct sr_consensus *consensus, uint64_t member,
+void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
                                const Strongroom__ClusterRecord *from);
 /* @member says that we were removed (@denies_us), or accepts our links. */
 void sr_consensus_record_denied(struct sr_consensus *consensus, uint64_t member, bool denies_us);

@@ -54,7 +54,7 @@ static bool may_vote(const Strongroom__MemberRecord *member)
     return member->voter && member->token_hash.len == 0;
 }
 
-static void tell_learned(struct sr_consensus *consensus)
+static void update_core_learned(struct sr_consensus *consensus)
 {
     uint64_t learned[SR_PEERS_MAX];
     size_t count = 0;
@@ -66,7 +66,7 @@ static void tell_learned(struct sr_consensus *consensus)
     sr_core_set_learned(consensus->core, learned, count);
 }
 
-static void tell_core(struct sr_consensus *consensus, const Strongroom__ClusterRecord *from)
+static void update_core(struct sr_consensus *consensus, const Strongroom__ClusterRecord *from)
 {
     struct sr_core_member members[SR_MEMBERS_MAX];
     size_t count = 0;
@@ -75,7 +75,7 @@ static void tell_core(struct sr_consensus *consensus, const Strongroom__ClusterR
                                                  .voter = may_vote(from->members[count])};
     }
     sr_core_set_members(consensus->core, members, count);
-    tell_learned(consensus);
+    update_core_learned(consensus);
 }
 
 /* Put those who are needed no more first. Only they are refused for good. Returns how many. */
@@ -104,7 +104,7 @@ static const char *address_of(const struct sr_consensus *consensus,
     return link->address;
 }
 
-static void tell_peers(struct sr_consensus *consensus)
+static void update_peers(struct sr_consensus *consensus)
 {
     struct sr_consensus_record *record = &consensus->record;
     struct sr_peer_member members[SR_PEERS_MAX];
@@ -150,8 +150,8 @@ static void relink(struct sr_consensus *consensus, const Strongroom__ClusterReco
         memcpy(record->removed, from->removed, from->n_removed * sizeof(uint64_t));
     }
     record->is_self_removed = is_removed(record, consensus->options.self);
-    tell_core(consensus, from);
-    tell_peers(consensus);
+    update_core(consensus, from);
+    update_peers(consensus);
 }
 
 /* Drop links that are not needed any more. */
@@ -170,7 +170,7 @@ static void release_links(struct sr_consensus *consensus)
     }
     if (kept != record->link_count || sort_removed(consensus) != record->gone_count) {
         record->link_count = kept;
-        tell_peers(consensus);
+        update_peers(consensus);
     }
 }
 
@@ -195,7 +195,7 @@ void sr_consensus_record_complete(struct sr_consensus *consensus)
     }
     if (lacks) {
         sr_consensus_unapplied_read(consensus);
-        tell_peers(consensus);
+        update_peers(consensus);
     }
 }
 
@@ -225,7 +225,7 @@ void sr_consensus_record_close(struct sr_consensus *consensus)
     sr_free(consensus->record.removed);
 }
 
-void sr_consensus_record_tell(struct sr_consensus *consensus, uint64_t member)
+void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member)
 {
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err;
@@ -242,19 +242,19 @@ void sr_consensus_record_tell(struct sr_consensus *consensus, uint64_t member)
     strongroom__cluster_record__free_unpacked(record, NULL);
 }
 
-static void tell_all(struct sr_consensus *consensus)
+static void broadcast(struct sr_consensus *consensus)
 {
     for (size_t i = 0; i < consensus->record.link_count; i++) {
         uint64_t id = consensus->record.links[i].id;
         if (id != consensus->options.self && sr_peers_is_up(consensus->peers, id)) {
-            sr_consensus_record_tell(consensus, id);
+            sr_consensus_membership_send(consensus, id);
         }
     }
 }
 
 /* Link to a member that is only in a newer record than ours. We may lack the latest entries, and
  * the leader may be a member that we do not know yet. */
-static bool hear_of(struct sr_consensus_record *record, uint64_t from,
+static bool apply_hint(struct sr_consensus_record *record, uint64_t from,
                     const Strongroom__MemberRecord *member)
 {
     if (!sr_is_member(member, false) || is_removed(record, member->id)) {
@@ -272,31 +272,31 @@ static bool hear_of(struct sr_consensus_record *record, uint64_t from,
     return true;
 }
 
-void sr_consensus_record_heard(struct sr_consensus *consensus, uint64_t member,
+void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
                                const Strongroom__ClusterRecord *from)
 {
     struct sr_consensus_record *record = &consensus->record;
-    bool is_news = false;
+    bool has_new_members = false;
     if (from != NULL && from->epoch < record->epoch) {
-        sr_consensus_record_tell(consensus, member); /* its old record may lack the leader */
+        sr_consensus_membership_send(consensus, member); /* its old record may lack the leader */
     }
     if (from == NULL || from->n_members > SR_MEMBERS_MAX || consensus->peers == NULL ||
         from->epoch <= record->epoch) {
         return;
     }
     for (size_t i = 0; i < from->n_members; i++) {
-        is_news = hear_of(record, member, from->members[i]) || is_news;
+        has_new_members = apply_hint(record, member, from->members[i]) || has_new_members;
     }
     sr_consensus_links_add_leaving(record, from, true);
-    if (is_news) {
+    if (has_new_members) {
         record->learned_epoch =
             from->epoch > record->learned_epoch ? from->epoch : record->learned_epoch;
         sr_log(SR_LOG_INFO, "consensus", "hears of newer members",
                "from=%016" PRIx64 " epoch=%" PRIu64 " own_epoch=%" PRIu64, member, from->epoch,
                record->epoch);
     }
-    tell_learned(consensus);
-    tell_peers(consensus);
+    update_core_learned(consensus);
+    update_peers(consensus);
 }
 
 /* Believe a majority of the others only: a single member may lie. */
@@ -340,7 +340,7 @@ void sr_consensus_record_sync(struct sr_consensus *consensus)
             return;
         }
         relink(consensus, record);
-        tell_all(consensus);
+        broadcast(consensus);
         strongroom__cluster_record__free_unpacked(record, NULL);
     }
     if (consensus->record.leaving_count > 0 ||
@@ -348,7 +348,7 @@ void sr_consensus_record_sync(struct sr_consensus *consensus)
         size_t before = consensus->record.link_count;
         release_links(consensus);
         if (consensus->record.link_count < before) {
-            tell_all(consensus); /* whoever has a newer record answers with it */
+            broadcast(consensus); /* whoever has a newer record answers with it */
         }
     }
     end_if_removed(consensus);

@@ -21,7 +21,7 @@
 #define CONNECT_MS 2000
 
 /* Whether a connection to it is accepted. */
-static bool connects(const struct addrinfo *info)
+static bool can_connect(const struct addrinfo *info)
 {
     int failed = 0;
     socklen_t size = sizeof(failed);
@@ -60,39 +60,39 @@ static bool is_reachable(const char *address)
         return false;
     }
     for (const struct addrinfo *at = list; at != NULL && !found; at = at->ai_next) {
-        found = connects(at);
+        found = can_connect(at);
     }
     freeaddrinfo(list);
     return found;
 }
 
-struct asked {
+struct probed {
     char addresses[8 * SR_MEMBERS_MAX][256];
     size_t count;
 };
 
 /* If @address answers, say so. Each address is asked only once. */
-static size_t ask_address(struct asked *asked, const char *address, void (*say)(const char *text))
+static size_t probe_address(struct probed *probed, const char *address, void (*report)(const char *text))
 {
     char text[512];
-    for (size_t i = 0; i < asked->count; i++) {
-        if (strcmp(asked->addresses[i], address) == 0) {
+    for (size_t i = 0; i < probed->count; i++) {
+        if (strcmp(probed->addresses[i], address) == 0) {
             return 0;
         }
     }
-    if (asked->count < sizeof(asked->addresses) / sizeof(asked->addresses[0])) {
-        snprintf(asked->addresses[asked->count++], sizeof(asked->addresses[0]), "%s", address);
+    if (probed->count < sizeof(probed->addresses) / sizeof(probed->addresses[0])) {
+        snprintf(probed->addresses[probed->count++], sizeof(probed->addresses[0]), "%s", address);
     }
     if (!is_reachable(address)) {
         return 0;
     }
     snprintf(text, sizeof(text), "something answers at %s, the address of a member", address);
-    say(text);
+    report(text);
     return 1;
 }
 
-static size_t ask_record(struct asked *asked, const struct sr_survivor *survivor,
-                         void (*say)(const char *text))
+static size_t probe_members(struct probed *probed, const struct sr_survivor *survivor,
+                         void (*report)(const char *text))
 {
     Strongroom__ClusterRecord *record = NULL;
     size_t signs = 0;
@@ -100,16 +100,16 @@ static size_t ask_record(struct asked *asked, const struct sr_survivor *survivor
         return 0;
     }
     for (size_t i = 0; i < record->n_members; i++) {
-        signs += ask_address(asked, record->members[i]->peer_address, say);
+        signs += probe_address(probed, record->members[i]->peer_address, report);
     }
     strongroom__cluster_record__free_unpacked(record, NULL);
     return signs;
 }
 
 size_t sr_recover_signs_of_life(const struct sr_config *config, const struct sr_survivor *survivors,
-                                size_t count, void (*say)(const char *text))
+                                size_t count, void (*report)(const char *text))
 {
-    struct asked asked = {.count = 0};
+    struct probed probed = {.count = 0};
     uint64_t now_ms = sr_clock_wall_ms();
     char text[PATH_MAX + 128];
     size_t signs = 0;
@@ -117,13 +117,13 @@ size_t sr_recover_signs_of_life(const struct sr_config *config, const struct sr_
         if (survivors[i].changed_ms + CHANGED_MS > now_ms) {
             snprintf(text, sizeof(text), "%s: a file was changed in the last minute",
                      survivors[i].dir);
-            say(text);
+            report(text);
             signs++;
         }
-        signs += ask_record(&asked, &survivors[i], say);
+        signs += probe_members(&probed, &survivors[i], report);
     }
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
-        signs += ask_address(&asked, config->cluster.members[i].peer_address, say);
+        signs += probe_address(&probed, config->cluster.members[i].peer_address, report);
     }
     return signs;
 }

@@ -16,9 +16,9 @@
 
 /* Look for signs that a member of the old cluster is alive. Such a sign is a survivor's file that
  * changed in the last minute, or a member's address that answers. Addresses come from the cluster
- * record and from @config. @say gets a sentence for each sign. Returns how many there are. */
+ * record and from @config. @report gets a sentence for each sign. Returns how many there are. */
 size_t sr_recover_signs_of_life(const struct sr_config *config, const struct sr_survivor *survivors,
-                                size_t count, void (*say)(const char *text));
+                                size_t count, void (*report)(const char *text));
 
 struct sr_recovered {
     uint64_t cluster_id;

@@ -21,7 +21,7 @@
 #define NS_PER_MS       UINT64_C(1000000)
 #define NS_PER_S        (1000 * NS_PER_MS)
 #define SLICE_BYTES_MAX (UINT64_C(1) << 20)
-#define NOTE_EVERY_NS   (10 * NS_PER_S)
+#define SAVE_INTERVAL_NS   (10 * NS_PER_S)
 #define RETRY_NS        (100 * NS_PER_MS)
 /* How often to look whether a pass is due. A node that has just started catches up meanwhile. */
 #define LOOK_EVERY_MS UINT64_C(60000)
@@ -98,7 +98,7 @@ static int step(struct sr_scrubber *scrubber, uint64_t *ret_bytes, struct sr_err
 /* Go on with the pass. SR_OK: it is complete. SR_AGAIN: the thread is to end. */
 static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
 {
-    uint64_t note_ns = 0;
+    uint64_t save_ns = 0;
     uint64_t next_ns = 0;
     while (rest_until(scrubber, next_ns)) {
         uint64_t began_ns = sr_clock_monotonic_ns();
@@ -108,9 +108,9 @@ static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
         if (status != SR_OK && !later) {
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
-        if (began_ns >= note_ns) {
+        if (began_ns >= save_ns) {
             sr_scrub_file_write(scrubber->options.state_dir, &scrubber->progress);
-            note_ns = began_ns + NOTE_EVERY_NS;
+            save_ns = began_ns + SAVE_INTERVAL_NS;
         }
         report(scrubber, bytes);
         next_ns = began_ns + (later ? RETRY_NS : bytes * NS_PER_S / scrubber->bytes_per_second);

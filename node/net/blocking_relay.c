@@ -30,7 +30,7 @@ struct relay {
 };
 
 /* Handle the result of an SSL call. */
-static int note_tls(struct relay *relay, int done, struct sr_err *err)
+static int handle_tls_result(struct relay *relay, int done, struct sr_err *err)
 {
     int what = SSL_get_error(relay->blocking->ssl, done);
     if (what == SSL_ERROR_NONE) {
@@ -48,7 +48,7 @@ static int note_tls(struct relay *relay, int done, struct sr_err *err)
 }
 
 /* Handle the result of recv or send. Returns the number of bytes moved. */
-static size_t note_plain(struct relay *relay, ssize_t result, short event)
+static size_t handle_plain_result(struct relay *relay, ssize_t result, short event)
 {
     if (result > 0) {
         relay->has_moved = true;
@@ -66,7 +66,7 @@ static int move_up(struct relay *relay, struct sr_err *err)
 {
     struct lane *lane = &relay->up;
     if (lane->size == 0) {
-        lane->size = note_plain(relay, recv(relay->fd, lane->data, sizeof(lane->data), 0), POLLIN);
+        lane->size = handle_plain_result(relay, recv(relay->fd, lane->data, sizeof(lane->data), 0), POLLIN);
     }
     if (lane->size == 0) {
         return SR_OK;
@@ -75,7 +75,7 @@ static int move_up(struct relay *relay, struct sr_err *err)
     ERR_clear_error();
     int done = SSL_write_ex(relay->blocking->ssl, lane->data, lane->size, &lane->sent);
     lane->size = done == 1 ? 0 : lane->size; /* OpenSSL takes all or nothing */
-    return note_tls(relay, done, err);
+    return handle_tls_result(relay, done, err);
 }
 
 static int move_down(struct relay *relay, struct sr_err *err)
@@ -86,10 +86,10 @@ static int move_down(struct relay *relay, struct sr_err *err)
         errno = 0;
         ERR_clear_error();
         int done = SSL_read_ex(relay->blocking->ssl, lane->data, sizeof(lane->data), &lane->size);
-        return note_tls(relay, done, err);
+        return handle_tls_result(relay, done, err);
     }
     ssize_t sent = send(relay->fd, lane->data + lane->sent, lane->size - lane->sent, MSG_NOSIGNAL);
-    lane->sent += note_plain(relay, sent, POLLOUT);
+    lane->sent += handle_plain_result(relay, sent, POLLOUT);
     return SR_OK;
 }
 

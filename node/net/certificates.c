@@ -22,7 +22,7 @@
 
 struct port {
     struct sr_tls_port *tls;
-    char complaint[SR_ERR_TEXT_MAX]; /* the last failure that was logged */
+    char last_error[SR_ERR_TEXT_MAX]; /* the last failure that was logged */
     bool has_passed;          /* the bundle in use has no fault, so it is not checked again */
     atomic_bool has_fault;    /* in the bundle in use */
     atomic_bool has_rejected; /* the files on disk */
@@ -149,7 +149,7 @@ static int take_bundle(struct sr_certificates *certificates, enum sr_port which,
         return sr_err_prefix(err, "admin.tls");
     }
     sr_tls_port_set(port->tls, sr_tls_bundle_reference(bundle));
-    port->complaint[0] = '\0';
+    port->last_error[0] = '\0';
     port->has_rejected = false;
     port->has_passed = false;
     if (changed) {
@@ -199,8 +199,8 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
                        sr_tls_bundle_check_switch(old, fresh, false, &err) == SR_OK &&
                        take_bundle(certificates, which, fresh, &(bool){false}, &err) == SR_OK);
     port->has_rejected = !is_current;
-    if (!is_current && strcmp(err.text, port->complaint) != 0) {
-        (void)snprintf(port->complaint, sizeof(port->complaint), "%s", err.text);
+    if (!is_current && strcmp(err.text, port->last_error) != 0) {
+        (void)snprintf(port->last_error, sizeof(port->last_error), "%s", err.text);
         sr_log(SR_LOG_WARN, "certificates", "new files cannot be used yet, going on with the old",
                "port=%s reason=\"%s\"", sr_port_name(which), err.text);
     }

@@ -71,7 +71,7 @@ static bool goes_first(const struct sr_guests *guests, const struct sr_guest *gu
     if (held != held_by_other) {
         return held > held_by_other;
     }
-    return other->has_spoken && !guest->has_spoken;
+    return other->has_sent_data && !guest->has_sent_data;
 }
 
 /* The newest quarter is left alone: a guest that came just now may be about to speak. */
@@ -88,7 +88,7 @@ static struct sr_guest *choose_leaving(const struct sr_guests *guests)
 }
 
 /* The kernel knows it even when nobody has read the bytes yet. */
-static bool has_spoken(const struct sr_guest *guest)
+static bool has_sent_data(const struct sr_guest *guest)
 {
     struct tcp_info info = {0};
     socklen_t size = sizeof(info);
@@ -102,8 +102,8 @@ struct sr_guest *sr_guests_enter(struct sr_guests *guests, struct sr_guest *gues
     struct sr_guest *leaving = NULL;
     if (guests->count >= guests->places) {
         leaving = choose_leaving(guests);
-        while (!leaving->has_spoken && has_spoken(leaving)) {
-            leaving->has_spoken = true;
+        while (!leaving->has_sent_data && has_sent_data(leaving)) {
+            leaving->has_sent_data = true;
             leaving = choose_leaving(guests);
         }
         sr_guests_leave(guests, leaving);

@@ -29,7 +29,7 @@ struct sr_guest {
     int fd;
     uint16_t host; /* of sr_host_slot */
     bool is_in;
-    bool has_spoken; /* it sent something; only looked up when somebody has to leave */
+    bool has_sent_data; /* it sent something; only looked up when somebody has to leave */
 };
 
 struct sr_guests {

@@ -104,7 +104,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     }
     uint64_t now_ms = uv_now(timer->loop);
-    if (stream->state == STREAM_SHAKING && stream->has_spoken && now_ms < stream->shaken_by_ms) {
+    if (stream->state == STREAM_SHAKING && stream->has_sent_data && now_ms < stream->shaken_by_ms) {
         stream_start_timer(stream, stream->shaken_by_ms - now_ms);
         return;
     }
@@ -116,7 +116,7 @@ static void on_timer(uv_timer_t *timer)
         stream->is_resume_due = false;
         stream_resume_now(stream);
     }
-    stream_tell_drained(stream);
+    stream_notify_drained(stream);
 }
 
 void stream_start_timer(struct sr_stream *stream, uint64_t timeout_ms)

@@ -51,7 +51,7 @@ struct sr_stream {
     enum stream_state state;
     unsigned handles; /* not closed yet */
     bool is_server;
-    bool has_spoken;       /* the other side has sent something */
+    bool has_sent_data;       /* the other side has sent something */
     bool is_silent;        /* failed before the owner had it: no on_close */
     bool is_paused;        /* by the owner */
     bool is_resume_due;    /* the timer will resume: callbacks never come from inside a call */
@@ -100,7 +100,7 @@ void stream_reject(struct sr_stream *stream, const struct sr_err *reason);
 /* Give the sealed records to the socket. */
 void stream_send(struct sr_stream *stream);
 /* Call on_drain if it is owed and little enough waits. */
-void stream_tell_drained(struct sr_stream *stream);
+void stream_notify_drained(struct sr_stream *stream);
 /* In CLOSING: send what is queued, close_notify and FIN, unless a write is still under way. */
 void stream_finish_sending(struct sr_stream *stream);
 

@@ -156,7 +156,7 @@ static void on_read(uv_stream_t *tcp, ssize_t got, const uv_buf_t *buffer)
         end_of_input(stream, (int)got);
         return;
     }
-    stream->has_spoken = true;
+    stream->has_sent_data = true;
     if (stream->state == STREAM_CLOSING) {
         return;
     }

@@ -72,7 +72,7 @@ static bool encrypt_plain(struct sr_stream *stream)
     return false;
 }
 
-void stream_tell_drained(struct sr_stream *stream)
+void stream_notify_drained(struct sr_stream *stream)
 {
     if (stream->state == STREAM_OPEN && stream->is_drain_owed && !stream->is_broken &&
         sr_stream_pending(stream) <= SR_STREAM_LOW_BYTES) {
@@ -106,7 +106,7 @@ static void on_written(uv_write_t *request, int status)
     } else {
         stream_send(stream); /* what OpenSSL wrote by itself meanwhile */
     }
-    stream_tell_drained(stream);
+    stream_notify_drained(stream);
 }
 
 /* The socket took only @sent bytes of cipher: let libuv send the rest. */

@@ -152,7 +152,7 @@ static int check_response(const struct sr_bulk_options *options, const Strongroo
     return SR_OK;
 }
 
-static int say_hello(struct sr_bulk *bulk, const struct sr_bulk_options *options,
+static int exchange_hello(struct sr_bulk *bulk, const struct sr_bulk_options *options,
                      struct sr_err *err)
 {
     Strongroom__Hello hello;
@@ -219,7 +219,7 @@ int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret,
         return status;
     }
     struct sr_bulk *bulk = sr_bulk_accept(blocking, options->stop);
-    status = say_hello(bulk, options, err);
+    status = exchange_hello(bulk, options, err);
     if (status != SR_OK) {
         sr_bulk_close(bulk);
         return status;

@@ -158,7 +158,7 @@ static void accept_link(struct incoming *incoming, struct member *member,
     member->host_seen = incoming->guest.host;
     incoming->member = member;
     sr_guests_leave(guests_of(incoming), &incoming->guest);
-    link_note_hello(incoming->peers, member, hello);
+    link_record_hello(incoming->peers, member, hello);
     member->rejected[0] = '\0';
     incoming->input.frame_bytes_max = SR_PEER_FRAME_BYTES_MAX;
     sr_log(SR_LOG_INFO, "peer", "link up", "member=%s direction=in address=%s features=%u",
@@ -248,7 +248,7 @@ static void on_data(void *arg, struct sr_stream *stream, const uint8_t *data, si
         return;
     }
     struct sr_err err = {0};
-    incoming->heard_ns = sr_clock_monotonic_ns();
+    incoming->last_receive_ns = sr_clock_monotonic_ns();
     if (incoming->member != NULL) {
         sr_count(&incoming->member->metrics.received_bytes, size);
     }
@@ -313,7 +313,7 @@ void incoming_accept(void *arg, uv_os_sock_t fd)
     incoming->peers = peers;
     incoming->sequence = ++peers->accepted;
     incoming->accepted_ns = sr_clock_monotonic_ns();
-    incoming->heard_ns = incoming->accepted_ns;
+    incoming->last_receive_ns = incoming->accepted_ns;
     incoming->next = peers->incoming;
     peers->incoming = incoming;
     peers->references++;
@@ -323,7 +323,7 @@ void incoming_accept(void *arg, uv_os_sock_t fd)
 void incoming_tick(struct incoming *incoming, uint64_t now_ns)
 {
     link_input_trim(&incoming->input);
-    if (!incoming->is_ending && now_ns - incoming->heard_ns > SILENCE_MAX_NS) {
+    if (!incoming->is_ending && now_ns - incoming->last_receive_ns > SILENCE_MAX_NS) {
         end_with_warning(incoming, "silent for too long");
     } else if (!incoming->is_ending &&
                handover_is_overdue(incoming->stream, &incoming->dropped_ca_ticks)) {

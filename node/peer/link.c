@@ -274,7 +274,7 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
     return member;
 }
 
-void link_note_hello(const struct sr_peers *peers, struct member *member,
+void link_record_hello(const struct sr_peers *peers, struct member *member,
                      const Strongroom__Hello *hello)
 {
     pthread_mutex_lock(peers->metrics_mutex);

@@ -106,7 +106,7 @@ void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns)
 
 /* Whether the member says that we were removed. TLS has proved who it is; its answer must show that
  * it means us. */
-static bool is_told_removed(const struct outgoing *outgoing, const Strongroom__Hello *hello)
+static bool reports_removal(const struct outgoing *outgoing, const Strongroom__Hello *hello)
 {
     return hello->refusal_code == STRONGROOM__HELLO__REFUSAL__REMOVED &&
            hello->cluster_id == outgoing->peers->cluster_id &&
@@ -142,7 +142,7 @@ static void come_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
     outgoing->pings_outstanding = 0;
     uv_timer_stop(&outgoing->timer);
     sr_gauge_set(&outgoing->member->metrics.up, 1);
-    link_note_hello(outgoing->peers, outgoing->member, hello);
+    link_record_hello(outgoing->peers, outgoing->member, hello);
     sr_log(SR_LOG_INFO, "peer", "link up", "member=%s direction=out address=%s features=%u",
            outgoing->member->name, sr_stream_peer_address(outgoing->stream), hello->feature_level);
     outgoing->peers->events.on_link(outgoing->peers->arg, outgoing->member->id, true);
@@ -175,7 +175,7 @@ static void on_hello_response(struct outgoing *outgoing, const Strongroom__Hello
         come_up(outgoing, hello);
         return;
     }
-    bool is_removed = is_told_removed(outgoing, hello);
+    bool is_removed = reports_removal(outgoing, hello);
     drop_link(outgoing, &err);
     if (is_removed && peers->events.on_removed != NULL) {
         peers->events.on_removed(peers->arg, outgoing->member->id);

@@ -151,7 +151,7 @@ struct incoming {
         *member;       /* NULL before the hello, and when the other side is no member any more */
     uint64_t sequence; /* counts accepts: the larger, the newer */
     uint64_t accepted_ns;
-    uint64_t heard_ns;
+    uint64_t last_receive_ns;
     struct sr_guest guest; /* until its hello was accepted */
     bool is_neighbour;     /* from the host of a member */
     bool is_ending;
@@ -232,7 +232,7 @@ void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *respons
 /* Whether we understand the format of what will follow @hello. Clears or fills @rejection. */
 bool link_check_format(const Strongroom__Hello *hello, struct rejection *rejection);
 /* Remember what the accepted @hello says about @member. */
-void link_note_hello(const struct sr_peers *peers, struct member *member,
+void link_record_hello(const struct sr_peers *peers, struct member *member,
                      const Strongroom__Hello *hello);
 /* Check that @hello, which came on @stream, is from a member of this cluster and meant for us.
  * Returns the member, or NULL with @rejection. */

@@ -75,7 +75,7 @@ struct rpc_call {
     bool is_paused;      /* the service cannot take the first message of body now */
     bool is_delivering;  /* the service is called */
     bool half_closed;    /* the client has sent its last message, ... */
-    bool end_told;       /* ... and the service knows */
+    bool half_close_reported;       /* ... and the service knows */
     uint64_t partial_ns; /* since when the message at the end of body is incomplete; 0: it is not */
 
     /* See budget.c. */

@@ -43,7 +43,7 @@ static bool is_named(const struct rpc_http1 *http1, const struct http1_header *h
 }
 
 /* The client waits for this before it sends its body. */
-static void say_continue(struct rpc_http1 *http1)
+static void send_continue(struct rpc_http1 *http1)
 {
     static const char text[] = "HTTP/1.1 100 Continue\r\n\r\n";
     sr_stream_write(http1->connection->stream, text, strlen(text));
@@ -60,7 +60,7 @@ void http1_submit(struct rpc_http1 *http1)
     for (size_t i = 0; i < http1->header_count; i++) {
         const struct http1_header *header = &http1->headers[i];
         if (is_named(http1, header, "expect")) {
-            say_continue(http1);
+            send_continue(http1);
         } else if (!is_named(http1, header, "content-type")) { /* here it decides nothing */
             headers[count++] = (nghttp2_nv){.name = http1->text.data + header->name,
                                             .namelen = header->name_size,

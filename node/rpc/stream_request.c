@@ -146,7 +146,7 @@ static void end_messages(struct rpc_call *call)
         rpc_call_reject(call, SR_GRPC_UNKNOWN, call->body.size > 0 ? "unexpected EOF" : "EOF");
         return;
     }
-    call->end_told = true;
+    call->half_close_reported = true;
     handler->on_half_close(handler->arg, &call->call);
 }
 
@@ -165,7 +165,7 @@ static void go_on(struct rpc_call *call)
         call->partial_ns = sr_clock_monotonic_ns();
     }
     refill_window(call);
-    if (call->half_closed && !call->end_told && !call->is_paused) {
+    if (call->half_closed && !call->half_close_reported && !call->is_paused) {
         end_messages(call);
     }
 }

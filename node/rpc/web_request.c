@@ -87,11 +87,11 @@ static void reject_too_large(struct rpc_call *call, size_t size, size_t size_max
 void rpc_web_take(struct rpc_call *call, const uint8_t *data, size_t size)
 {
     bool is_first = call->body.size == 0;
-    bool is_told = call->content_length != SIZE_MAX;
+    bool has_length = call->content_length != SIZE_MAX;
     size_t size_max = JSON_BYTES_OF(call->connection->loop->rpc->message_bytes_max);
-    size_t expected = is_told ? call->content_length : size_max;
+    size_t expected = has_length ? call->content_length : size_max;
     if (expected > size_max || call->body.size + size > size_max) {
-        reject_too_large(call, is_told ? expected : call->body.size + size, size_max);
+        reject_too_large(call, has_length ? expected : call->body.size + size, size_max);
         return;
     }
     if (is_first) {

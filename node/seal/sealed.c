@@ -24,7 +24,7 @@
 
 #define TICK_MS             200
 #define REQUEST_MS          2000
-#define TICKS_PER_COMPLAINT 300
+#define TICKS_PER_LOG_LINE 300
 
 static struct {
     bool is_resumed;
@@ -186,7 +186,7 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
     for (unsigned ticks = 0; ticks == 0 || !*stop; ticks++) {
         struct sr_err missing = {0};
         set_up(path, &missing);
-        if (missing.status != SR_OK && ticks % TICKS_PER_COMPLAINT == 2) {
+        if (missing.status != SR_OK && ticks % TICKS_PER_LOG_LINE == 2) {
             sr_log(SR_LOG_ERROR, "node", "sealed, but not ready to wait", "reason=\"%s\"",
                    missing.text);
         }
@@ -219,7 +219,7 @@ void sr_sealed_close_port(void)
 }
 
 /* Note the seal for the audit, unless that has it; and then this attempt to end it. */
-static int note_attempt(const struct sr_err *failure, struct sr_err *err)
+static int audit_attempt(const struct sr_err *failure, struct sr_err *err)
 {
     char text[SR_ERR_TEXT_MAX + 64];
     char now[SR_UNRECORDED_TIME_BYTES];
@@ -243,7 +243,7 @@ void sr_sealed_respond(const struct sr_err *failure)
     if (sealed.caller < 0) {
         return;
     }
-    int status = note_attempt(failure, &err);
+    int status = audit_attempt(failure, &err);
     if (failure == NULL && (status != SR_OK || sr_seal_unmark(sealed.dir, &err) != SR_OK)) {
         failure = &err;
     }

@@ -171,7 +171,7 @@ void sr_archive_reader_info(const struct sr_archive_reader *reader, struct sr_ar
 
 /* ---- Pieces ---- */
 
-static void note_used(size_t *used, size_t size)
+static void update_high_water(size_t *used, size_t size)
 {
     *used = size > *used ? size : *used;
 }
@@ -194,7 +194,7 @@ static int read_piece(struct sr_archive_reader *reader, struct sr_err *err)
         (!reader->last_piece && size != SR_ARCHIVE_PIECE_BYTES)) {
         return sr_err_set(err, SR_CORRUPT, "it has %zu bytes", size);
     }
-    note_used(&reader->piece_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES);
+    update_high_water(&reader->piece_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES);
     status = get_all(reader, bytes, size + SR_AEAD_TAG_BYTES, err);
     if (status == SR_OK) {
         status = sr_archive_block_decrypt(&reader->cipher, reader->piece, err);
@@ -336,7 +336,7 @@ static int next(struct sr_archive_reader *reader, struct sr_snapshot_chunk *ret,
         status = sr_err_set(err, SR_CORRUPT, "it is empty");
     }
     if (status == SR_OK) {
-        note_used(&reader->chunk_used, size);
+        update_high_water(&reader->chunk_used, size);
         status = pull(reader, reader->chunk, size, err);
     }
     if (status == SR_OK) {

@@ -43,7 +43,7 @@ struct fetching {
 int sr_fetch_path(const struct sr_fetch *fetch, const struct sr_manifest *manifest,
                   char ret_path[PATH_MAX], struct sr_err *err)
 {
-    int size = snprintf(ret_path, PATH_MAX, "%s/%s", fetch->dir, manifest->said->object);
+    int size = snprintf(ret_path, PATH_MAX, "%s/%s", fetch->dir, manifest->body->object);
     if (size < 0 || size + 8 >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "%s: too long a path", fetch->dir);
     }
@@ -80,10 +80,10 @@ static uint64_t group_end(const struct fetching *fetching, size_t group)
 static bool group_fits(struct fetching *fetching, size_t group)
 {
     uint8_t sum[EVP_MAX_MD_SIZE];
-    sr_check(group < fetching->manifest->said->n_groups);
+    sr_check(group < fetching->manifest->body->n_groups);
     sr_check(EVP_DigestFinal_ex(fetching->digest, sum, NULL) == 1);
     begin_group(fetching);
-    return memcmp(sum, fetching->manifest->said->groups[group].data, SR_ARCHIVE_DIGEST_BYTES) == 0;
+    return memcmp(sum, fetching->manifest->body->groups[group].data, SR_ARCHIVE_DIGEST_BYTES) == 0;
 }
 
 /* ---- What is there from before ---- */
@@ -194,7 +194,7 @@ static int take_piece(void *arg, const void *data, size_t size, struct sr_err *e
 static int explain_end(const struct fetching *fetching, struct sr_err *err)
 {
     static const uint8_t none[SR_MANIFEST_HASH_BYTES];
-    const char *name = fetching->manifest->said->object;
+    const char *name = fetching->manifest->body->object;
     struct sr_target_object object;
     int status = sr_target_head(fetching->fetch->target, name, &object, err);
     if (status != SR_OK) {
@@ -210,7 +210,7 @@ static int reject_group(const struct fetching *fetching, struct sr_err *err)
     return sr_err_set(err, SR_CORRUPT,
                       "edited: %s has other bytes between %" PRIu64 " and %" PRIu64
                       " than its manifest says, also when fetched again",
-                      fetching->manifest->said->object, fetching->offset,
+                      fetching->manifest->body->object, fetching->offset,
                       group_end(fetching, fetching->again));
 }
 
@@ -235,7 +235,7 @@ static int get_rest(struct fetching *fetching, struct sr_err *err)
 {
     static const uint8_t none[SR_MANIFEST_HASH_BYTES];
     struct sr_target *target = fetching->fetch->target;
-    const char *name = fetching->manifest->said->object;
+    const char *name = fetching->manifest->body->object;
     struct sr_err local = {0};
     int status = SR_OK;
     do {
@@ -282,7 +282,7 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
     struct fetching fetching = {.fetch = fetch,
                                 .manifest = manifest,
                                 .fd = -1,
-                                .size = manifest->said->size,
+                                .size = manifest->body->size,
                                 .again = NO_GROUP};
     char path[PATH_MAX];
     char part[PATH_MAX + 8];
@@ -327,7 +327,7 @@ int sr_fetch_room(const struct sr_fetch *fetch, const struct sr_manifest *const 
         }
         part_path(path, part);
         uint64_t there = size_of(path) + size_of(part);
-        wanted += there < manifests[i]->said->size ? manifests[i]->said->size - there : 0;
+        wanted += there < manifests[i]->body->size ? manifests[i]->body->size - there : 0;
     }
     if (statvfs(fetch->dir, &disk) != 0) {
         return sr_err_errno(err, SR_IO, errno, "look at the disk of %s", fetch->dir);

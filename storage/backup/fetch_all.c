@@ -31,7 +31,7 @@ static void count(struct fetching_one *one, uint64_t bytes)
     one->bytes = bytes;
 }
 
-static void tell_progress(const struct fetching_all *fetching)
+static void report_progress(const struct fetching_all *fetching)
 {
     if (fetching->all->progress != NULL) {
         fetching->all->progress(fetching->all->arg, fetching->whole, fetching->bytes);
@@ -44,7 +44,7 @@ static void on_progress(void *arg, const struct sr_manifest *manifest, uint64_t 
     (void)manifest;
     pthread_mutex_lock(&one->fetching->lock);
     count(one, bytes);
-    tell_progress(one->fetching);
+    report_progress(one->fetching);
     pthread_mutex_unlock(&one->fetching->lock);
 }
 
@@ -63,9 +63,9 @@ static int fetch_one(void *arg, struct sr_target *target, size_t index, struct s
     shared->fetched_bytes += fetch.fetched_bytes;
     shared->kept_bytes += fetch.kept_bytes;
     if (status == SR_OK) {
-        count(&one, fetching->manifests[index]->said->size);
+        count(&one, fetching->manifests[index]->body->size);
         fetching->whole++;
-        tell_progress(fetching);
+        report_progress(fetching);
     }
     pthread_mutex_unlock(&fetching->lock);
     return status;

@@ -178,16 +178,16 @@ static int check_key(const struct sr_manifest *manifest, const struct sr_manifes
 
 static int unpack_manifest(struct opened *opened, struct sr_bytes payload, struct sr_err *err)
 {
-    Strongroom__Manifest *said = (Strongroom__Manifest *)sr_message_unpack_known(
+    Strongroom__Manifest *body = (Strongroom__Manifest *)sr_message_unpack_known(
         &strongroom__manifest__descriptor, &opened->arena, payload.data, payload.size, err);
-    if (said == NULL && err != NULL && err->status == SR_FORMAT) {
+    if (body == NULL && err != NULL && err->status == SR_FORMAT) {
         return sr_err_set(err, SR_FORMAT, "it has a field that this version does not know");
     }
-    if (said == NULL) {
+    if (body == NULL) {
         return sr_err_set(err, SR_CORRUPT, "impossible: what is signed is no manifest");
     }
-    opened->manifest.said = said;
-    int status = sr_manifest_validate(said, err);
+    opened->manifest.body = body;
+    int status = sr_manifest_validate(body, err);
     if (status != SR_INVALID) {
         return status;
     }
@@ -198,51 +198,51 @@ static int unpack_manifest(struct opened *opened, struct sr_bytes payload, struc
     return SR_CORRUPT;
 }
 
-static int check_origin(const Strongroom__Manifest *said, const struct sr_manifest_expect *expect,
+static int check_origin(const Strongroom__Manifest *body, const struct sr_manifest_expect *expect,
                         struct sr_err *err)
 {
-    if (expect->cluster_id != 0 && said->cluster_id != expect->cluster_id) {
+    if (expect->cluster_id != 0 && body->cluster_id != expect->cluster_id) {
         return sr_err_set(err, SR_REJECTED,
                           "foreign: it is of cluster %016" PRIx64 ", not of %016" PRIx64,
-                          said->cluster_id, expect->cluster_id);
+                          body->cluster_id, expect->cluster_id);
     }
-    if (expect->target != NULL && strcmp(said->target, expect->target) != 0) {
+    if (expect->target != NULL && strcmp(body->target, expect->target) != 0) {
         return sr_err_set(err, SR_REJECTED, "foreign: it was made for target %s, not for %.64s",
-                          said->target, expect->target);
+                          body->target, expect->target);
     }
     return SR_OK;
 }
 
-static int check_name(const Strongroom__Manifest *said, const char *name, struct sr_err *err)
+static int check_name(const Strongroom__Manifest *body, const char *name, struct sr_err *err)
 {
     char own[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_object_parts parts;
-    sr_object_name(said->cluster_id, (enum sr_archive_kind)said->kind, said->sequence,
-                   said->until_revision, SR_OBJECT_MANIFEST, own);
+    sr_object_name(body->cluster_id, (enum sr_archive_kind)body->kind, body->sequence,
+                   body->until_revision, SR_OBJECT_MANIFEST, own);
     if (strcmp(name, own) == 0) {
         return SR_OK;
     }
-    if (sr_object_parse(name, &parts) && parts.cluster_id == said->cluster_id &&
-        (uint32_t)parts.kind == said->kind && parts.sequence > said->sequence) {
+    if (sr_object_parse(name, &parts) && parts.cluster_id == body->cluster_id &&
+        (uint32_t)parts.kind == body->kind && parts.sequence > body->sequence) {
         return sr_err_set(err, SR_REJECTED, "stale: it is the older %s, put in the place of %.95s",
                           own, name);
     }
     return sr_err_set(err, SR_REJECTED, "swapped: it is %s, put in the place of %.95s", own, name);
 }
 
-static int check_age(const Strongroom__Manifest *said, const struct sr_manifest_expect *expect,
+static int check_age(const Strongroom__Manifest *body, const struct sr_manifest_expect *expect,
                      struct sr_err *err)
 {
-    if (said->sequence < expect->sequence_min) {
+    if (body->sequence < expect->sequence_min) {
         return sr_err_set(err, SR_REJECTED,
                           "stale: its sequence is %" PRIu64 ", and %" PRIu64 " is known to exist",
-                          said->sequence, expect->sequence_min);
+                          body->sequence, expect->sequence_min);
     }
-    if (said->until_revision < expect->revision_min) {
+    if (body->until_revision < expect->revision_min) {
         return sr_err_set(err, SR_REJECTED,
                           "stale: it ends at revision %" PRId64 ", and %" PRId64
                           " is known to have been shipped",
-                          said->until_revision, expect->revision_min);
+                          body->until_revision, expect->revision_min);
     }
     return SR_OK;
 }
@@ -250,12 +250,12 @@ static int check_age(const Strongroom__Manifest *said, const struct sr_manifest_
 static int check_expected(const struct sr_manifest *manifest,
                           const struct sr_manifest_expect *expect, struct sr_err *err)
 {
-    int status = check_origin(manifest->said, expect, err);
+    int status = check_origin(manifest->body, expect, err);
     if (status == SR_OK && expect->name != NULL) {
-        status = check_name(manifest->said, expect->name, err);
+        status = check_name(manifest->body, expect->name, err);
     }
     if (status == SR_OK) {
-        status = check_age(manifest->said, expect, err);
+        status = check_age(manifest->body, expect, err);
     }
     if (status == SR_OK && expect->sha256 != NULL &&
         memcmp(expect->sha256, manifest->sha256, SR_MANIFEST_HASH_BYTES) != 0) {
@@ -263,7 +263,7 @@ static int check_expected(const struct sr_manifest *manifest,
             sr_err_set(err, SR_REJECTED,
                        "swapped: it is another one of sequence %" PRIu64 " than the one that is "
                        "known",
-                       manifest->said->sequence);
+                       manifest->body->sequence);
     }
     return status;
 }

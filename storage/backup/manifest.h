@@ -109,7 +109,7 @@ struct sr_manifest_expect {
 };
 
 struct sr_manifest {
-    Strongroom__Manifest *said;
+    Strongroom__Manifest *body;
     uint8_t public_key[SR_SIGNING_BYTES];
     uint8_t sha256[SR_MANIFEST_HASH_BYTES]; /* of the file */
 };

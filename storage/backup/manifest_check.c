@@ -16,24 +16,24 @@
 static int swapped(const struct sr_manifest *manifest, struct sr_err *err, const char *what)
 {
     return sr_err_set(err, SR_REJECTED, "swapped: %s is not the archive of its manifest: %s",
-                      manifest->said->object, what);
+                      manifest->body->object, what);
 }
 
 int sr_manifest_check_header(const struct sr_manifest *manifest,
                              const struct sr_archive_header *header, struct sr_err *err)
 {
-    const Strongroom__Manifest *said = manifest->said;
-    if (header->cluster_id != said->cluster_id) {
+    const Strongroom__Manifest *body = manifest->body;
+    if (header->cluster_id != body->cluster_id) {
         return swapped(manifest, err, "it is of another cluster");
     }
-    if ((uint32_t)header->kind != said->kind) {
+    if ((uint32_t)header->kind != body->kind) {
         return swapped(manifest, err, "it is of another kind");
     }
-    if (memcmp(header->id, said->archive_id.data, SR_ARCHIVE_ID_BYTES) != 0) {
+    if (memcmp(header->id, body->archive_id.data, SR_ARCHIVE_ID_BYTES) != 0) {
         return swapped(manifest, err, "it has another id");
     }
-    if (header->since != said->since_revision || header->revision != said->until_revision ||
-        header->index != said->index || header->term != said->term) {
+    if (header->since != body->since_revision || header->revision != body->until_revision ||
+        header->index != body->index || header->term != body->term) {
         return swapped(manifest, err, "it is of another point");
     }
     return SR_OK;
@@ -42,22 +42,22 @@ int sr_manifest_check_header(const struct sr_manifest *manifest,
 int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_archive_info *info,
                            struct sr_err *err)
 {
-    const Strongroom__Manifest *said = manifest->said;
+    const Strongroom__Manifest *body = manifest->body;
     int status = sr_manifest_check_header(manifest, &info->header, err);
     if (status != SR_OK) {
         return status;
     }
-    if (memcmp(info->keyed_content, said->content_hash.data, SR_SNAPSHOT_HASH_BYTES) != 0 ||
-        info->versions != said->versions) {
+    if (memcmp(info->keyed_content, body->content_hash.data, SR_SNAPSHOT_HASH_BYTES) != 0 ||
+        info->versions != body->versions) {
         return swapped(manifest, err, "it has another content");
     }
-    if (info->audit.head.number != said->audit_until ||
-        (said->audit_until > 0 &&
-         memcmp(info->audit.head.hash, said->audit_hash.data, SR_AUDIT_HASH_BYTES) != 0)) {
+    if (info->audit.head.number != body->audit_until ||
+        (body->audit_until > 0 &&
+         memcmp(info->audit.head.hash, body->audit_hash.data, SR_AUDIT_HASH_BYTES) != 0)) {
         return swapped(manifest, err, "its audit log has another head");
     }
-    if (said->state_hash.len > 0 &&
-        memcmp(info->keyed_state, said->state_hash.data, said->state_hash.len) != 0) {
+    if (body->state_hash.len > 0 &&
+        memcmp(info->keyed_state, body->state_hash.data, body->state_hash.len) != 0) {
         return swapped(manifest, err, "it has another state hash");
     }
     return SR_OK;
@@ -66,16 +66,16 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
 int sr_manifest_check_object(const struct sr_manifest *manifest, uint64_t size,
                              const uint8_t sha256[SR_MANIFEST_HASH_BYTES], struct sr_err *err)
 {
-    const Strongroom__Manifest *said = manifest->said;
-    if (size < said->size) {
+    const Strongroom__Manifest *body = manifest->body;
+    if (size < body->size) {
         return sr_err_set(err, SR_CORRUPT,
                           "truncated: %s has %" PRIu64 " bytes, its manifest says %" PRIu64,
-                          said->object, size, said->size);
+                          body->object, size, body->size);
     }
-    if (size > said->size || memcmp(sha256, said->sha256.data, SR_MANIFEST_HASH_BYTES) != 0) {
+    if (size > body->size || memcmp(sha256, body->sha256.data, SR_MANIFEST_HASH_BYTES) != 0) {
         return sr_err_set(err, SR_CORRUPT,
                           "edited: %s has another digest or size than its manifest says",
-                          said->object);
+                          body->object);
     }
     return SR_OK;
 }
@@ -91,8 +91,8 @@ struct chain {
 
 static int by_sequence(const void *a, const void *b)
 {
-    uint64_t left = (*(struct sr_manifest *const *)a)->said->sequence;
-    uint64_t right = (*(struct sr_manifest *const *)b)->said->sequence;
+    uint64_t left = (*(struct sr_manifest *const *)a)->body->sequence;
+    uint64_t right = (*(struct sr_manifest *const *)b)->body->sequence;
     return (left > right) - (left < right);
 }
 
@@ -103,13 +103,13 @@ static size_t find_link(const struct chain *chain, uint64_t sequence)
     size_t high = chain->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (chain->list[middle]->said->sequence < sequence) {
+        if (chain->list[middle]->body->sequence < sequence) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    return low < chain->count && chain->list[low]->said->sequence == sequence ? low : chain->count;
+    return low < chain->count && chain->list[low]->body->sequence == sequence ? low : chain->count;
 }
 
 static int check_family(const struct chain *chain, struct sr_err *err)
@@ -117,17 +117,17 @@ static int check_family(const struct chain *chain, struct sr_err *err)
     const struct sr_manifest *newest = chain->list[chain->count - 1];
     for (size_t i = 0; i + 1 < chain->count; i++) {
         const struct sr_manifest *one = chain->list[i];
-        if (one->said->cluster_id != newest->said->cluster_id ||
-            strcmp(one->said->target, newest->said->target) != 0 ||
-            one->said->kind != newest->said->kind) {
+        if (one->body->cluster_id != newest->body->cluster_id ||
+            strcmp(one->body->target, newest->body->target) != 0 ||
+            one->body->kind != newest->body->kind) {
             return sr_err_set(err, SR_REJECTED,
                               "foreign: %s and %s are not of one cluster, target and kind",
-                              one->said->object, newest->said->object);
+                              one->body->object, newest->body->object);
         }
-        if (one->said->sequence == chain->list[i + 1]->said->sequence) {
+        if (one->body->sequence == chain->list[i + 1]->body->sequence) {
             return sr_err_set(err, SR_REJECTED,
                               "swapped: there are two manifests of sequence %" PRIu64,
-                              one->said->sequence);
+                              one->body->sequence);
         }
     }
     return SR_OK;
@@ -142,19 +142,19 @@ static int follow(struct chain *chain, const struct sr_manifest *from,
         return sr_err_set(err, SR_CORRUPT,
                           "reordered: manifest %" PRIu64 " follows another manifest %" PRIu64
                           " than the one that is there",
-                          from->said->sequence, link->sequence);
+                          from->body->sequence, link->sequence);
     }
-    if (to->said->until_revision > from->said->until_revision) {
+    if (to->body->until_revision > from->body->until_revision) {
         return sr_err_set(err, SR_CORRUPT,
                           "reordered: manifest %" PRIu64 " ends at an earlier revision than "
                           "manifest %" PRIu64 ", which it follows",
-                          from->said->sequence, link->sequence);
+                          from->body->sequence, link->sequence);
     }
     chain->member[at] = true;
     return SR_OK;
 }
 
-static void note_missing(struct chain *chain, uint64_t sequence)
+static void record_missing(struct chain *chain, uint64_t sequence)
 {
     chain->result.missing++;
     if (sequence > chain->result.missing_sequence) {
@@ -166,18 +166,18 @@ static void note_missing(struct chain *chain, uint64_t sequence)
  * gone too, or are leftovers from before the oldest one that the newest manifest names. */
 static int miss(struct chain *chain, const Strongroom__ManifestLink *link, struct sr_err *err)
 {
-    uint64_t oldest = chain->list[chain->count - 1]->said->oldest_sequence;
+    uint64_t oldest = chain->list[chain->count - 1]->body->oldest_sequence;
     if (oldest != 0 && link->sequence < oldest) {
         return SR_OK;
     }
-    if (chain->list[0]->said->sequence < link->sequence) {
+    if (chain->list[0]->body->sequence < link->sequence) {
         return sr_err_set(err, SR_CORRUPT,
                           "truncated: changes %" PRIu64 " are missing, although there are "
                           "older and newer ones",
                           link->sequence);
     }
     if (oldest != 0) {
-        note_missing(chain, link->sequence);
+        record_missing(chain, link->sequence);
     }
     return SR_OK;
 }
@@ -186,9 +186,9 @@ static int miss(struct chain *chain, const Strongroom__ManifestLink *link, struc
 static int walk_incrementals(struct chain *chain, struct sr_err *err)
 {
     size_t at = chain->count - 1;
-    while (chain->list[at]->said->previous != NULL) {
+    while (chain->list[at]->body->previous != NULL) {
         const struct sr_manifest *from = chain->list[at];
-        const Strongroom__ManifestLink *link = from->said->previous;
+        const Strongroom__ManifestLink *link = from->body->previous;
         size_t before = find_link(chain, link->sequence);
         if (before == chain->count) {
             return miss(chain, link, err);
@@ -206,7 +206,7 @@ static int visit(struct chain *chain, const Strongroom__ManifestLink *link, stru
 {
     size_t at = find_link(chain, link->sequence);
     if (at == chain->count) {
-        note_missing(chain, link->sequence);
+        record_missing(chain, link->sequence);
         return SR_OK;
     }
     return follow(chain, chain->list[chain->count - 1], link, at, err);
@@ -214,7 +214,7 @@ static int visit(struct chain *chain, const Strongroom__ManifestLink *link, stru
 
 static int walk_full(struct chain *chain, struct sr_err *err)
 {
-    const Strongroom__Manifest *newest = chain->list[chain->count - 1]->said;
+    const Strongroom__Manifest *newest = chain->list[chain->count - 1]->body;
     int status = newest->previous != NULL ? visit(chain, newest->previous, err) : SR_OK;
     for (size_t i = 0; status == SR_OK && i < newest->n_kept; i++) {
         status = visit(chain, newest->kept[i], err);
@@ -254,7 +254,7 @@ int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_m
     }
     chain.member = sr_calloc(count, sizeof(*chain.member));
     chain.member[count - 1] = true;
-    status = list[count - 1]->said->kind == SR_ARCHIVE_FULL ? walk_full(&chain, err)
+    status = list[count - 1]->body->kind == SR_ARCHIVE_FULL ? walk_full(&chain, err)
                                                             : walk_incrementals(&chain, err);
     if (status == SR_OK) {
         partition(&chain);

@@ -29,8 +29,8 @@
 /* The newest change in the archive, or else the time when the archive was complete. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest)
 {
-    const Strongroom__Manifest *said = manifest->said;
-    return said->newest_change_ms > 0 ? said->newest_change_ms : said->ended_ms;
+    const Strongroom__Manifest *body = manifest->body;
+    return body->newest_change_ms > 0 ? body->newest_change_ms : body->ended_ms;
 }
 
 /* ---- Full backups ---- */
@@ -86,7 +86,7 @@ static bool goes_on(struct sr_planning *planning, const struct sr_manifest *mani
 {
     const struct sr_restore_options *options = planning->options;
     if (options->time_ms == 0) {
-        return options->revision == 0 || manifest->said->until_revision < options->revision;
+        return options->revision == 0 || manifest->body->until_revision < options->revision;
     }
     planning->beyond = sr_plan_time(manifest) > options->time_ms ? planning->beyond + 1 : 0;
     return planning->beyond <= LOOK_AHEAD;
@@ -114,7 +114,7 @@ static bool add_incremental(struct sr_planning *planning, struct sr_manifest *ma
     if (sr_plan_by(planning, manifest) == SR_PLAN_BY_STRANGER) {
         return take_from_stranger(planning, manifest);
     }
-    if (planning->is_vouching && manifest->said->since_revision >= planning->needed_revision) {
+    if (planning->is_vouching && manifest->body->since_revision >= planning->needed_revision) {
         return sr_plan_vouch(planning, manifest);
     }
     plan->incrementals[plan->incremental_count++] = manifest;
@@ -122,7 +122,7 @@ static bool add_incremental(struct sr_planning *planning, struct sr_manifest *ma
         return true;
     }
     if (!planning->is_vouching) {
-        planning->needed_revision = manifest->said->until_revision;
+        planning->needed_revision = manifest->body->until_revision;
     }
     planning->is_vouching = !sr_plan_is_believed(planning, manifest);
     return planning->is_vouching;
@@ -131,10 +131,10 @@ static bool add_incremental(struct sr_planning *planning, struct sr_manifest *ma
 /* Whether @manifest has something that @plan lacks: revisions, or only entries of the audit log. */
 static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manifest)
 {
-    const Strongroom__Manifest *said = manifest->said;
-    return said->until_revision > plan->revision ||
-           (said->until_revision == plan->revision &&
-            said->audit_until > sr_plan_last(plan)->said->audit_until);
+    const Strongroom__Manifest *body = manifest->body;
+    return body->until_revision > plan->revision ||
+           (body->until_revision == plan->revision &&
+            body->audit_until > sr_plan_last(plan)->body->audit_until);
 }
 
 /* Open the incremental backups after the full one, up to the bound. */
@@ -145,7 +145,7 @@ static int open_incrementals(struct sr_planning *planning, struct sr_err *err)
     int status = SR_OK;
     plan->incrementals = sr_calloc(planning->incremental_count + 1, sizeof(struct sr_manifest *));
     /* The audit log grows without revisions. */
-    int64_t had = planning->from_revision - (sr_plan_base(plan)->said->audit_until > 0);
+    int64_t had = planning->from_revision - (sr_plan_base(plan)->body->audit_until > 0);
     while (first < planning->incremental_count && planning->incrementals[first].revision <= had) {
         first++;
     }
@@ -200,15 +200,15 @@ static void add_step(struct sr_planning *planning, size_t at)
         planning->reached_ms = when->latest_ms;
     }
     plan->last_until_ms = is_later ? until_ms - when->behind_ms : 0;
-    uint64_t audit_until = sr_plan_last(plan)->said->audit_until;
-    if (plan->incrementals[at]->said->audit_since > audit_until) {
-        sr_plan_note(plan,
+    uint64_t audit_until = sr_plan_last(plan)->body->audit_until;
+    if (plan->incrementals[at]->body->audit_since > audit_until) {
+        sr_plan_warn(plan,
                      "entries of the audit log after %" PRIu64
                      " are missing: it is restored no further",
                      audit_until);
     }
     plan->steps[plan->step_count++] = plan->incrementals[at];
-    plan->revision = plan->incrementals[at]->said->until_revision;
+    plan->revision = plan->incrementals[at]->body->until_revision;
 }
 
 /* Add incremental backups as long as they follow each other. */
@@ -221,9 +221,9 @@ static struct sr_plan_gap walk(struct sr_planning *planning)
         if (!is_ahead(plan, one)) {
             continue;
         }
-        if (one->said->since_revision > plan->revision) {
+        if (one->body->since_revision > plan->revision) {
             if (gap.until == 0) {
-                gap = (struct sr_plan_gap){plan->revision, one->said->since_revision};
+                gap = (struct sr_plan_gap){plan->revision, one->body->since_revision};
             }
             continue;
         }
@@ -262,7 +262,7 @@ static int make(struct sr_planning *planning, struct sr_err *err)
         status = sr_plan_check(planning, gap, err);
     }
     for (size_t i = 0; i < plan->step_count; i++) {
-        plan->bytes += plan->steps[i]->said->size;
+        plan->bytes += plan->steps[i]->body->size;
     }
     return sr_plan_blame_unreadable(planning, status, err);
 }
@@ -302,8 +302,8 @@ void sr_plan_free(struct sr_plan *plan)
     for (size_t i = 0; i < plan->incremental_count; i++) {
         sr_manifest_free(plan->incrementals[i]);
     }
-    for (size_t i = 0; i < plan->note_count; i++) {
-        sr_free(plan->notes[i]);
+    for (size_t i = 0; i < plan->warning_count; i++) {
+        sr_free(plan->warnings[i]);
     }
     sr_free(plan->full);
     sr_free(plan->incrementals);
@@ -324,16 +324,16 @@ const struct sr_manifest *sr_plan_last(const struct sr_plan *plan)
 bool sr_plan_stops_within(const struct sr_plan *plan)
 {
     const struct sr_manifest *last = sr_plan_last(plan);
-    return (plan->until_revision != 0 && last->said->until_revision > plan->until_revision) ||
+    return (plan->until_revision != 0 && last->body->until_revision > plan->until_revision) ||
            plan->last_until_ms != 0;
 }
 
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key)
 {
-    const Strongroom__Manifest *said = manifest->said;
-    for (size_t i = 0; i < said->n_recovery_key_ids; i++) {
-        if (said->recovery_key_ids[i].len == SR_KEY_ID_BYTES &&
-            memcmp(said->recovery_key_ids[i].data, key->id, SR_KEY_ID_BYTES) == 0) {
+    const Strongroom__Manifest *body = manifest->body;
+    for (size_t i = 0; i < body->n_recovery_key_ids; i++) {
+        if (body->recovery_key_ids[i].len == SR_KEY_ID_BYTES &&
+            memcmp(body->recovery_key_ids[i].data, key->id, SR_KEY_ID_BYTES) == 0) {
             return true;
         }
     }
@@ -351,18 +351,18 @@ int sr_plan_check_key(const struct sr_plan *plan, const struct sr_recovery_publi
     char own[2 * SR_KEY_ID_BYTES + 1];
     char others[SR_RECOVERY_KEYS_MAX * (2 * SR_KEY_ID_BYTES + 2)] = "";
     for (size_t i = 0; i < plan->step_count; i++) {
-        const Strongroom__Manifest *said = plan->steps[i]->said;
+        const Strongroom__Manifest *body = plan->steps[i]->body;
         if (sr_plan_can_decrypt(plan->steps[i], key)) {
             continue;
         }
-        for (size_t k = 0; k < said->n_recovery_key_ids && k < SR_RECOVERY_KEYS_MAX; k++) {
+        for (size_t k = 0; k < body->n_recovery_key_ids && k < SR_RECOVERY_KEYS_MAX; k++) {
             char one[2 * SR_KEY_ID_BYTES + 1];
-            id_text(said->recovery_key_ids[k].data, one);
+            id_text(body->recovery_key_ids[k].data, one);
             snprintf(others + strlen(others), sizeof(others) - strlen(others), " %s", one);
         }
         id_text(key->id, own);
         return sr_err_set(err, SR_KEY, "%s is not sealed for recovery key %s, but for%s",
-                          said->object, own, others[0] == '\0' ? " none" : others);
+                          body->object, own, others[0] == '\0' ? " none" : others);
     }
     return SR_OK;
 }

@@ -32,7 +32,7 @@
 
 /* The most clusters that a plan lists. There may be more under one prefix. */
 #define SR_PLAN_CLUSTERS_MAX 64
-#define SR_PLAN_NOTES_MAX    64
+#define SR_PLAN_WARNINGS_MAX    64
 
 /* An archive that is known to be damaged. */
 struct sr_plan_without {
@@ -90,9 +90,9 @@ struct sr_plan {
     uint64_t last_until_ms; /* in the last step, stop at this time; 0: use all of it */
 
     /* Sentences about what is missing, and what was left out and why. */
-    char *notes[SR_PLAN_NOTES_MAX];
-    size_t note_count;
-    size_t notes_lost; /* this many more had no room */
+    char *warnings[SR_PLAN_WARNINGS_MAX];
+    size_t warning_count;
+    size_t warnings_dropped; /* this many more had no room */
     size_t left_out;   /* with salvage: manifests that were refused */
     size_t unreadable; /* manifests that the target refuses to return */
     size_t foreign;    /* manifests by other signers, or for other targets */

@@ -22,8 +22,8 @@
 
 static bool may_begin_with(const struct sr_restore_options *options, const struct sr_manifest *manifest)
 {
-    return (options->sequence == 0 || manifest->said->sequence == options->sequence) &&
-           (options->revision == 0 || manifest->said->until_revision <= options->revision) &&
+    return (options->sequence == 0 || manifest->body->sequence == options->sequence) &&
+           (options->revision == 0 || manifest->body->until_revision <= options->revision) &&
            (options->time_ms == 0 || sr_plan_time(manifest) <= options->time_ms);
 }
 
@@ -38,7 +38,7 @@ static int reject_base(const struct sr_planning *planning, struct sr_err *err)
                       "%s is before the oldest snapshot that is there, which has revision %" PRId64
                       " of %s",
                       options->revision != 0 ? "that revision" : sr_rfc3339_text(options->time_ms, TEXT),
-                      oldest->said->until_revision, sr_rfc3339_text(sr_plan_time(oldest), TEXT));
+                      oldest->body->until_revision, sr_rfc3339_text(sr_plan_time(oldest), TEXT));
 }
 
 /* @ms: when the content of @base was written, as far as that is known. */
@@ -46,7 +46,7 @@ static void begin_with(struct sr_planning *planning, const struct sr_manifest *b
 {
     planning->plan->steps[0] = base;
     planning->plan->step_count = 1;
-    planning->plan->revision = base->said->until_revision;
+    planning->plan->revision = base->body->until_revision;
     planning->reached_ms = ms;
 }
 
@@ -59,13 +59,13 @@ static int64_t look_back(const struct sr_planning *planning, const struct sr_man
     const struct sr_manifest *oldest = base;
     for (size_t i = plan->full_count;
          i-- > 0 && sr_plan_time(oldest) + LOOK_BACK_MS > sr_plan_time(base);) {
-        if (plan->full[i]->said->until_revision <= oldest->said->until_revision &&
+        if (plan->full[i]->body->until_revision <= oldest->body->until_revision &&
             may_begin_with(planning->options, plan->full[i])) {
             oldest = plan->full[i];
         }
     }
     bool is_old = sr_plan_time(oldest) + LOOK_BACK_MS <= sr_plan_time(base);
-    return is_old ? oldest->said->until_revision : 0;
+    return is_old ? oldest->body->until_revision : 0;
 }
 
 /* Choose the newest full backup that is within the bound by its own time. */
@@ -79,7 +79,7 @@ int sr_plan_choose_base(struct sr_planning *planning, struct sr_err *err)
         }
     }
     const struct sr_manifest *newest = plan->full[plan->full_count - 1];
-    plan->reach_revision = newest->said->until_revision;
+    plan->reach_revision = newest->body->until_revision;
     plan->reach_ms = sr_plan_time(newest);
     if (base == NULL) {
         return reject_base(planning, err);
@@ -95,8 +95,8 @@ int sr_plan_choose_base(struct sr_planning *planning, struct sr_err *err)
 static bool is_connected(const struct sr_plan *plan, int64_t from, int64_t to)
 {
     for (size_t i = 0; i < plan->incremental_count && from < to; i++) {
-        const Strongroom__Manifest *said = plan->incrementals[i]->said;
-        from = said->since_revision <= from && said->until_revision > from ? said->until_revision
+        const Strongroom__Manifest *body = plan->incrementals[i]->body;
+        from = body->since_revision <= from && body->until_revision > from ? body->until_revision
                                                                            : from;
     }
     return from >= to;
@@ -116,9 +116,9 @@ void sr_plan_choose_base_again(struct sr_planning *planning)
         if (!may_begin_with(planning->options, one)) {
             continue;
         }
-        if (one->said->until_revision < planning->from_revision ||
+        if (one->body->until_revision < planning->from_revision ||
             (earliest != NULL &&
-             !is_connected(plan, one->said->until_revision, earliest->said->until_revision))) {
+             !is_connected(plan, one->body->until_revision, earliest->body->until_revision))) {
             break;
         }
         earliest = one;
@@ -128,7 +128,7 @@ void sr_plan_choose_base_again(struct sr_planning *planning)
         begin_with(planning, earliest, ms);
     }
     if (earliest != NULL && ms > planning->options->time_ms) {
-        sr_plan_note(planning->plan,
+        sr_plan_warn(planning->plan,
                      "no snapshot is certain to be from before %s, as clocks ran backwards: this "
                      "one may have what was written later. To stop exactly, name a revision",
                      sr_rfc3339_text(planning->options->time_ms, TEXT));

@@ -43,12 +43,12 @@ int sr_plan_look_at_newest(struct sr_planning *planning, struct sr_err *err)
     if (plan->incremental_count > 0) {
         last = plan->incrementals[plan->incremental_count - 1];
     }
-    int status = open_newest(planning, last->said->until_revision, &newest, err);
+    int status = open_newest(planning, last->body->until_revision, &newest, err);
     last = newest != NULL ? newest : last;
-    if (status == SR_OK && last->said->until_revision >= plan->reach_revision) {
-        plan->reach_revision = last->said->until_revision;
+    if (status == SR_OK && last->body->until_revision >= plan->reach_revision) {
+        plan->reach_revision = last->body->until_revision;
         plan->reach_ms = sr_plan_time(last);
-        (void)snprintf(plan->reach_keys, sizeof(plan->reach_keys), "%s", last->said->subject_keys);
+        (void)snprintf(plan->reach_keys, sizeof(plan->reach_keys), "%s", last->body->subject_keys);
     }
     sr_manifest_free(newest);
     return status;
@@ -61,7 +61,7 @@ static bool has_backup_of(const struct sr_plan *plan, uint64_t time_ms)
 {
     for (size_t i = 0; i < plan->full_count; i++) {
         if (sr_plan_time(plan->full[i]) == time_ms &&
-            plan->full[i]->said->until_revision <= plan->revision) {
+            plan->full[i]->body->until_revision <= plan->revision) {
             return true;
         }
     }
@@ -95,7 +95,7 @@ static int check_age(const struct sr_planning *planning, struct sr_err *err)
 static bool is_bridged(const struct sr_plan *plan, struct sr_plan_gap gap)
 {
     for (size_t i = 0; i < plan->full_count; i++) {
-        if (plan->full[i]->said->until_revision >= gap.until) {
+        if (plan->full[i]->body->until_revision >= gap.until) {
             return true;
         }
     }
@@ -129,7 +129,7 @@ static int check_gap(struct sr_planning *planning, struct sr_plan_gap gap, struc
                           " are missing, although there are later ones",
                           gap.after, gap.until);
     }
-    sr_plan_note(plan,
+    sr_plan_warn(plan,
                  "changes between revision %" PRId64 " and revision %" PRId64
                  " are missing: what is later cannot be put on top",
                  gap.after, gap.until);
@@ -140,8 +140,8 @@ static int check_gap(struct sr_planning *planning, struct sr_plan_gap gap, struc
 static struct sr_plan_gap gap_to_next_full(const struct sr_plan *plan)
 {
     for (size_t i = 0; i < plan->full_count; i++) {
-        if (plan->full[i]->said->until_revision > plan->revision) {
-            return (struct sr_plan_gap){plan->revision, plan->full[i]->said->until_revision};
+        if (plan->full[i]->body->until_revision > plan->revision) {
+            return (struct sr_plan_gap){plan->revision, plan->full[i]->body->until_revision};
         }
     }
     return (struct sr_plan_gap){0};
@@ -163,7 +163,7 @@ static int check_bound(struct sr_planning *planning, struct sr_err *err)
             options->revision, plan->revision, sr_rfc3339_text(sr_plan_time(last), TEXT));
     }
     if (options->time_ms != 0) {
-        sr_plan_note(plan, "nothing was shipped between %s and %s: what was written then is lost",
+        sr_plan_warn(plan, "nothing was shipped between %s and %s: what was written then is lost",
                      sr_rfc3339_text(sr_plan_time(last), TEXT),
                      sr_rfc3339_text(options->time_ms, TEXT));
     }

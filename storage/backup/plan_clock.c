@@ -56,9 +56,9 @@ static uint64_t correct(struct judging *judging, size_t at)
     uint64_t ms = sr_plan_time(one);
     bool was_set =
         at > 0 && ms >= sr_plan_time(judging->plan->incrementals[at - 1]) + judging->behind_ms;
-    if (one->said->member_id != judging->member_id || was_set) {
+    if (one->body->member_id != judging->member_id || was_set) {
         judging->behind_ms = 0;
-        judging->member_id = one->said->member_id;
+        judging->member_id = one->body->member_id;
     }
     return ms + judging->behind_ms;
 }
@@ -91,7 +91,7 @@ static uint64_t behind_by(const struct judging *judging, size_t at, uint64_t ms)
     uint64_t least_ms = top_ms(judging, 0) - ms;
     size_t next = at;
     while (next < plan->incremental_count &&
-           plan->incrementals[next]->said->member_id == judging->member_id) {
+           plan->incrementals[next]->body->member_id == judging->member_id) {
         next++;
     }
     if (next == plan->incremental_count) {
@@ -109,7 +109,7 @@ static uint64_t behind_by(const struct judging *judging, size_t at, uint64_t ms)
 static bool is_repeated(const struct judging *judging, size_t at)
 {
     struct sr_manifest *const *incrementals = judging->plan->incrementals;
-    return at > 0 && incrementals[at]->said->until_revision <= incrementals[at - 1]->said->until_revision;
+    return at > 0 && incrementals[at]->body->until_revision <= incrementals[at - 1]->body->until_revision;
 }
 
 static void judge_time(struct judging *judging, size_t at)
@@ -120,7 +120,7 @@ static void judge_time(struct judging *judging, size_t at)
     uint64_t ms = correct(judging, at);
     if (is_before(ms, top_ms(judging, 0))) {
         judging->revision = judging->ran_backwards++ == 0
-                                ? judging->plan->incrementals[at]->said->until_revision
+                                ? judging->plan->incrementals[at]->body->until_revision
                                 : judging->revision;
         if (!were_ahead(judging, at, ms)) {
             uint64_t by_ms = behind_by(judging, at, ms);
@@ -157,7 +157,7 @@ void sr_plan_judge_clocks(struct sr_planning *planning)
     }
     settle_dropped(&judging);
     if (judging.ran_backwards > 0) {
-        sr_plan_note(plan,
+        sr_plan_warn(plan,
                      "clocks ran backwards, first at revision %" PRId64
                      ": times are bounded by those around them. To stop exactly, name a revision",
                      judging.revision);
@@ -173,7 +173,7 @@ uint64_t sr_plan_latest_ms(const struct sr_planning *planning, const struct sr_m
     uint64_t before_ms = 0;
     for (size_t i = 0; i < plan->incremental_count; i++) {
         uint64_t ms = planning->times[i].latest_ms;
-        if (plan->incrementals[i]->said->until_revision > full->said->until_revision) {
+        if (plan->incrementals[i]->body->until_revision > full->body->until_revision) {
             return is_before(own_ms, before_ms) || is_before(ms, own_ms) ? ms : own_ms;
         }
         before_ms = ms;

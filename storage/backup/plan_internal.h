@@ -59,13 +59,13 @@ struct sr_planning {
     uint64_t reached_ms;                /* by the steps so far; UINT64_MAX: the next is too late */
 };
 
-void sr_plan_note(struct sr_plan *plan, const char *format, ...)
+void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* plan_list.c: list the target, and decide which cluster is meant. */
 int sr_plan_list(struct sr_planning *planning, struct sr_err *err);
 /* Add a note if the newest manifest of @chain names others that are missing. */
-void sr_plan_note_missing(struct sr_plan *plan, enum sr_archive_kind kind,
+void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,
                           const struct sr_manifest_chain *chain);
 /* Check the chains of manifests of one kind, separately for each target. @list is sorted by
  * revision. Fails as sr_manifest_chain_check; ret->missing counts all targets. */

@@ -16,18 +16,18 @@
 /* One month with an incremental backup every five seconds has half a million. */
 #define LISTED_MAX ((size_t)8 * 1000 * 1000)
 
-void sr_plan_note(struct sr_plan *plan, const char *format, ...)
+void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
 {
     char text[SR_ERR_TEXT_MAX];
     va_list args;
-    if (plan->note_count == SR_PLAN_NOTES_MAX) {
-        plan->notes_lost++;
+    if (plan->warning_count == SR_PLAN_WARNINGS_MAX) {
+        plan->warnings_dropped++;
         return;
     }
     va_start(args, format);
     vsnprintf(text, sizeof(text), format, args);
     va_end(args);
-    plan->notes[plan->note_count++] = sr_strdup(text);
+    plan->warnings[plan->warning_count++] = sr_strdup(text);
 }
 
 /* ---- Names ---- */
@@ -82,7 +82,7 @@ static void count_clusters(struct sr_planning *planning)
     for (size_t i = 0; i < count; i++) {
         if (last == NULL || last->id != list[i].cluster_id) {
             if (plan->cluster_count == SR_PLAN_CLUSTERS_MAX) {
-                sr_plan_note(plan, "there are more than %d clusters", SR_PLAN_CLUSTERS_MAX);
+                sr_plan_warn(plan, "there are more than %d clusters", SR_PLAN_CLUSTERS_MAX);
                 return;
             }
             last = &plan->clusters[plan->cluster_count++];
@@ -147,11 +147,11 @@ int sr_plan_list(struct sr_planning *planning, struct sr_err *err)
 
 /* ---- The chain ---- */
 
-void sr_plan_note_missing(struct sr_plan *plan, enum sr_archive_kind kind,
+void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,
                           const struct sr_manifest_chain *chain)
 {
     if (chain->missing > 0) {
-        sr_plan_note(plan,
+        sr_plan_warn(plan,
                      "%zu of %s %s named by the newest one %s not there any more, the newest of "
                      "them %" PRIu64 ": pruned since, or taken away",
                      chain->missing, kind == SR_ARCHIVE_FULL ? "snapshot" : "changes",
@@ -163,8 +163,8 @@ void sr_plan_note_missing(struct sr_plan *plan, enum sr_archive_kind kind,
 /* Sort by target, then by sequence. */
 static int by_target(const void *a, const void *b)
 {
-    const Strongroom__Manifest *left = (*(struct sr_manifest *const *)a)->said;
-    const Strongroom__Manifest *right = (*(struct sr_manifest *const *)b)->said;
+    const Strongroom__Manifest *left = (*(struct sr_manifest *const *)a)->body;
+    const Strongroom__Manifest *right = (*(struct sr_manifest *const *)b)->body;
     int order = strcmp(left->target, right->target);
     return order != 0 ? order
                       : (left->sequence > right->sequence) - (left->sequence < right->sequence);
@@ -172,8 +172,8 @@ static int by_target(const void *a, const void *b)
 
 static int by_revision(const void *a, const void *b)
 {
-    const Strongroom__Manifest *left = (*(struct sr_manifest *const *)a)->said;
-    const Strongroom__Manifest *right = (*(struct sr_manifest *const *)b)->said;
+    const Strongroom__Manifest *left = (*(struct sr_manifest *const *)a)->body;
+    const Strongroom__Manifest *right = (*(struct sr_manifest *const *)b)->body;
     return left->until_revision != right->until_revision
                ? (left->until_revision > right->until_revision ? 1 : -1)
                : by_target(a, b);
@@ -190,7 +190,7 @@ int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_mani
     for (size_t at = 0, size = 1; status == SR_OK && at < count; at += size, size = 1) {
         struct sr_manifest_chain chain = {0};
         while (at + size < count &&
-               strcmp(list[at]->said->target, list[at + size]->said->target) == 0) {
+               strcmp(list[at]->body->target, list[at + size]->body->target) == 0) {
             size++;
         }
         status = sr_manifest_chain_check(list + at, size, &chain, err);
@@ -212,14 +212,14 @@ int sr_plan_chain(struct sr_planning *planning, struct sr_manifest **list, size_
     struct sr_err local = {0};
     int status = sr_plan_check_chains(list, count, &chain, &local);
     if (status == SR_CORRUPT && planning->options->salvage) {
-        sr_plan_note(planning->plan, "%s: each of them is taken for itself", local.text);
+        sr_plan_warn(planning->plan, "%s: each of them is taken for itself", local.text);
         return SR_OK;
     }
     if (status != SR_OK) {
         return sr_err_set(err, status, "%s: %s", sr_target_title(planning->target), local.text);
     }
     if (!has_older && planning->unreadable.status == SR_OK) {
-        sr_plan_note_missing(planning->plan, (enum sr_archive_kind)list[0]->said->kind, &chain);
+        sr_plan_warn_missing(planning->plan, (enum sr_archive_kind)list[0]->body->kind, &chain);
     }
     return SR_OK;
 }

@@ -107,7 +107,7 @@ static int open_fetched(struct sr_planning *planning, const struct sr_object_par
     planning->plan->foreign++;
     if (planning->foreign.status == SR_OK) {
         planning->foreign = *err;
-        sr_plan_note(planning->plan, "passed over, as all of its kind: %s", err->text);
+        sr_plan_warn(planning->plan, "passed over, as all of its kind: %s", err->text);
     }
     return SR_OK;
 }
@@ -116,7 +116,7 @@ static int pass_over(struct sr_planning *planning, const struct sr_object_parts 
                      const struct sr_err *why)
 {
     if (planning->unreadable.status == SR_OK) {
-        sr_plan_note(planning->plan, "cannot be read: %s", why->text);
+        sr_plan_warn(planning->plan, "cannot be read: %s", why->text);
     }
     if (parts->revision > planning->unreadable_revision) {
         planning->unreadable_revision = parts->revision;
@@ -148,7 +148,7 @@ static int judge_manifest(struct sr_planning *planning, const struct sr_object_p
         status = open_fetched(planning, parts, name, fetched, ret, &local);
     }
     if (planning->options->salvage && is_rejection(status)) {
-        sr_plan_note(planning->plan, "left out: %s", local.text);
+        sr_plan_warn(planning->plan, "left out: %s", local.text);
         planning->plan->left_out++;
         return SR_OK;
     }
@@ -162,7 +162,7 @@ static int open_one(struct sr_planning *planning, const struct sr_object_parts *
     if (is_left_out(planning->options, parts)) {
         char name[SR_OBJECT_NAME_BYTES_MAX];
         name_of(parts, name);
-        sr_plan_note(planning->plan, "left out: what belongs to %s is damaged", name);
+        sr_plan_warn(planning->plan, "left out: what belongs to %s is damaged", name);
         return SR_OK;
     }
     if (!fetched->is_done) {

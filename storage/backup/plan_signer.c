@@ -76,8 +76,8 @@ static void add_line(struct sr_planning *planning, const struct sr_manifest *man
 {
     add_key(planning, manifest->public_key, SR_PLAN_BY_SIGNER);
     memcpy(planning->last_key, manifest->public_key, SR_SIGNING_BYTES);
-    for (size_t i = 0; i < manifest->said->n_former_keys; i++) {
-        add_key(planning, manifest->said->former_keys[i]->public_key.data, by);
+    for (size_t i = 0; i < manifest->body->n_former_keys; i++) {
+        add_key(planning, manifest->body->former_keys[i]->public_key.data, by);
         planning->has_former = planning->has_former || by == SR_PLAN_BY_FORMER;
     }
 }
@@ -115,7 +115,7 @@ static int refuse_two(const struct sr_manifest *one, const uint8_t key[SR_SIGNIN
     return sr_err_set(err, SR_REJECTED,
                       "foreign: %s and others are signed by different keys, %s and %s: --signed-by "
                       "says which one is meant",
-                      one->said->object, by, other);
+                      one->body->object, by, other);
 }
 
 /* Whether all others are followed by @signer. */
@@ -160,7 +160,7 @@ static bool is_next(struct sr_planning *planning, const struct sr_manifest *mani
     }
     add_line(planning, manifest, SR_PLAN_BY_SIGNER);
     sr_fingerprint(manifest->public_key, by);
-    sr_plan_note(planning->plan,
+    sr_plan_warn(planning->plan,
                  "since a key rotation, %s signs: there are changes by it, and no snapshot", by);
     return true;
 }
@@ -181,12 +181,12 @@ int sr_plan_reject_unknown_signer(const struct sr_planning *planning, const stru
 
 /* ---- Passing over ---- */
 
-static int say_why(const struct sr_planning *planning, const struct sr_manifest *manifest,
+static int explain_skip(const struct sr_planning *planning, const struct sr_manifest *manifest,
                    struct sr_err *err)
 {
     const struct sr_restore_options *options = planning->options;
     const struct known_key *known = find_key(planning, manifest->public_key);
-    const char *object = manifest->said->object;
+    const char *object = manifest->body->object;
     char by[SR_FINGERPRINT_CHARS + 1];
     char wanted[SR_FINGERPRINT_CHARS + 1] = "";
     sr_fingerprint(manifest->public_key, by);
@@ -214,7 +214,7 @@ static void warn_of_successor(struct sr_planning *planning, const struct sr_mani
     }
     planning->has_successor = true;
     sr_fingerprint(manifest->public_key, by);
-    sr_plan_note(
+    sr_plan_warn(
         planning->plan,
         "WHAT WAS ASKED FOR IS OLD: that key was rotated, and a removed member may still have it; "
         "%s signs since. Compare this one with what the cluster said, and ask for it",
@@ -224,10 +224,10 @@ static void warn_of_successor(struct sr_planning *planning, const struct sr_mani
 void sr_plan_pass_over(struct sr_planning *planning, struct sr_manifest *manifest)
 {
     struct sr_err why = {0};
-    (void)say_why(planning, manifest, &why);
+    (void)explain_skip(planning, manifest, &why);
     if (planning->foreign.status == SR_OK) {
         planning->foreign = why;
-        sr_plan_note(planning->plan, "passed over, as all of its kind: %s", why.text);
+        sr_plan_warn(planning->plan, "passed over, as all of its kind: %s", why.text);
     }
     warn_of_successor(planning, manifest);
     planning->plan->foreign++;
@@ -272,24 +272,24 @@ static void name(struct sr_planning *planning, const uint8_t *sha256)
  * list. So they are named before any is judged. */
 static void name_renamed(struct sr_planning *planning, const struct sr_manifest *manifest)
 {
-    const Strongroom__Manifest *said = manifest->said;
-    if (said->n_renamed_sha256 > 0 && sr_plan_by(planning, manifest) == SR_PLAN_BY_SIGNER) {
-        for (size_t i = 0; i < said->n_renamed_sha256; i++) {
-            name(planning, said->renamed_sha256[i].data);
+    const Strongroom__Manifest *body = manifest->body;
+    if (body->n_renamed_sha256 > 0 && sr_plan_by(planning, manifest) == SR_PLAN_BY_SIGNER) {
+        for (size_t i = 0; i < body->n_renamed_sha256; i++) {
+            name(planning, body->renamed_sha256[i].data);
         }
     }
 }
 
-static void name_all(struct sr_planning *planning, const Strongroom__Manifest *said)
+static void name_all(struct sr_planning *planning, const Strongroom__Manifest *body)
 {
-    if (said->previous != NULL) {
-        name(planning, said->previous->sha256.data);
+    if (body->previous != NULL) {
+        name(planning, body->previous->sha256.data);
     }
-    for (size_t i = 0; i < said->n_kept; i++) {
-        name(planning, said->kept[i]->sha256.data);
+    for (size_t i = 0; i < body->n_kept; i++) {
+        name(planning, body->kept[i]->sha256.data);
     }
-    if (said->changes_sha256.len > 0) {
-        name(planning, said->changes_sha256.data);
+    if (body->changes_sha256.len > 0) {
+        name(planning, body->changes_sha256.data);
     }
 }
 
@@ -324,7 +324,7 @@ size_t sr_plan_believe(struct sr_planning *planning, struct sr_manifest **list, 
         bool is_named = take_named(planning, list[i]->sha256);
         believed[i] = is_named || sr_plan_by(planning, list[i]) == SR_PLAN_BY_SIGNER;
         if (believed[i] && planning->has_former) {
-            name_all(planning, list[i]->said);
+            name_all(planning, list[i]->body);
         }
     }
     for (size_t i = 0; i < count; i++) {
@@ -342,7 +342,7 @@ size_t sr_plan_believe(struct sr_planning *planning, struct sr_manifest **list, 
 
 bool sr_plan_vouch(struct sr_planning *planning, struct sr_manifest *manifest)
 {
-    const Strongroom__ManifestLink *previous = manifest->said->previous;
+    const Strongroom__ManifestLink *previous = manifest->body->previous;
     struct voucher voucher = {.has_previous = previous != NULL,
                               .is_believed = sr_plan_is_believed(planning, manifest)};
     memcpy(voucher.sha256, manifest->sha256, sizeof(voucher.sha256));

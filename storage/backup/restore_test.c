@@ -29,7 +29,7 @@ static bool is_stopped(const struct test_run *test_run)
     return stop != NULL && atomic_load(stop);
 }
 
-static void tell_progress(const struct test_run *test_run, const char *doing, uint64_t done,
+static void report_progress(const struct test_run *test_run, const char *doing, uint64_t done,
                           uint64_t size)
 {
     if (test_run->options->progress != NULL) {
@@ -54,13 +54,13 @@ static void name_archive(struct test_run *test_run, uint64_t cluster_id, const c
                          uint64_t sequence, const uint8_t *archive_id, const uint8_t *sha256)
 {
     struct sr_restore_test_result *result = test_run->result;
-    Strongroom__Proof *said = &result->said;
+    Strongroom__Proof *body = &result->body;
     (void)snprintf(result->target_name, sizeof(result->target_name), "%s", target);
-    said->cluster_id = cluster_id;
-    said->target = result->target_name;
-    said->sequence = sequence;
-    set_bytes(&said->archive_id, result->archive_id, archive_id, SR_ARCHIVE_ID_BYTES);
-    set_bytes(&said->manifest_sha256, result->manifest_sha256, sha256, SR_MANIFEST_HASH_BYTES);
+    body->cluster_id = cluster_id;
+    body->target = result->target_name;
+    body->sequence = sequence;
+    set_bytes(&body->archive_id, result->archive_id, archive_id, SR_ARCHIVE_ID_BYTES);
+    set_bytes(&body->manifest_sha256, result->manifest_sha256, sha256, SR_MANIFEST_HASH_BYTES);
     test_run->is_known = true;
 }
 
@@ -68,12 +68,12 @@ static void begin_test(struct test_run *test_run)
 {
     const struct sr_restore_test_options *options = test_run->options;
     struct sr_restore_test_result *result = test_run->result;
-    strongroom__proof__init(&result->said);
-    result->said.format = SR_MANIFEST_FORMAT;
-    result->said.begun_ms = wall_ms(test_run);
+    strongroom__proof__init(&result->body);
+    result->body.format = SR_MANIFEST_FORMAT;
+    result->body.begun_ms = wall_ms(test_run);
     (void)snprintf(result->tester, sizeof(result->tester), "%s", options->tester);
-    result->said.prover = result->tester;
-    result->said.reason = result->reason;
+    result->body.prover = result->tester;
+    result->body.reason = result->reason;
     if (options->sequence != 0) {
         name_archive(test_run, options->cluster_id, options->target_name, options->sequence,
                      options->archive_id, options->manifest_sha256);
@@ -90,7 +90,7 @@ static int plan_once(struct test_run *test_run, struct sr_err *err)
                                 .public_key = options->public_key,
                                 .target = options->target_name,
                                 .sequence = options->sequence};
-    tell_progress(test_run, "looking at what is there", 0, 0);
+    report_progress(test_run, "looking at what is there", 0, 0);
     sr_plan_free(test_run->plan);
     test_run->plan = NULL;
     return sr_plan_make(options->target, &plan_options, &test_run->plan, err);
@@ -107,11 +107,11 @@ static int check_base(struct test_run *test_run, struct sr_err *err)
                           " is not the one that was put there",
                           options->sequence);
     }
-    sr_check(base->said->archive_id.len == SR_ARCHIVE_ID_BYTES);
+    sr_check(base->body->archive_id.len == SR_ARCHIVE_ID_BYTES);
     memcpy(test_run->result->fingerprint, test_run->plan->fingerprint,
            sizeof(test_run->result->fingerprint));
-    name_archive(test_run, base->said->cluster_id, base->said->target, base->said->sequence,
-                 base->said->archive_id.data, base->sha256);
+    name_archive(test_run, base->body->cluster_id, base->body->target, base->body->sequence,
+                 base->body->archive_id.data, base->sha256);
     return SR_OK;
 }
 
@@ -134,9 +134,9 @@ static int make_plan(struct test_run *test_run, struct sr_err *err)
 
 static void on_fetch(void *arg, const struct sr_manifest *manifest, uint64_t bytes)
 {
-    tell_progress(
-        arg, manifest->said->kind == SR_ARCHIVE_FULL ? "fetching the snapshot" : "fetching changes",
-        bytes, manifest->said->size);
+    report_progress(
+        arg, manifest->body->kind == SR_ARCHIVE_FULL ? "fetching the snapshot" : "fetching changes",
+        bytes, manifest->body->size);
 }
 
 static int fetch_archives(struct test_run *test_run, struct sr_err *err)
@@ -153,8 +153,8 @@ static int fetch_archives(struct test_run *test_run, struct sr_err *err)
 static void on_stage(void *arg, size_t number, uint64_t bytes)
 {
     const struct test_run *test_run = arg;
-    tell_progress(arg, number == 0 ? "restoring the snapshot" : "restoring changes", bytes,
-                  test_run->plan->steps[number]->said->size);
+    report_progress(arg, number == 0 ? "restoring the snapshot" : "restoring changes", bytes,
+                  test_run->plan->steps[number]->body->size);
 }
 
 static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct sr_err *err)
@@ -189,12 +189,12 @@ static int restore(struct test_run *test_run, struct sr_err *err)
     }
     if (!stage_result.state_hash_is_verified) {
         return sr_err_set(err, SR_CORRUPT, "the manifest of %s has no state hash to compare with",
-                          last->said->object);
+                          last->body->object);
     }
-    result->said.revision = stage_result.staged.revision;
-    result->said.changes_sequence =
-        last->said->kind == SR_ARCHIVE_INCREMENTAL ? last->said->sequence : 0;
-    set_bytes(&result->said.state_hash, result->state_hash, stage_result.keyed_state,
+    result->body.revision = stage_result.staged.revision;
+    result->body.changes_sequence =
+        last->body->kind == SR_ARCHIVE_INCREMENTAL ? last->body->sequence : 0;
+    set_bytes(&result->body.state_hash, result->state_hash, stage_result.keyed_state,
               sizeof(stage_result.keyed_state));
     result->versions = stage_result.staged.versions;
     return SR_OK;
@@ -245,15 +245,15 @@ static int conclude(struct test_run *test_run, int status, struct sr_err *err)
     if (status != SR_OK && !is_verdict(test_run, status, err)) {
         return err->status == SR_OK ? status : err->status;
     }
-    result->said.good = status == SR_OK;
+    result->body.good = status == SR_OK;
     if (status != SR_OK) {
         set_reason(result, err->text);
     }
     uint64_t now_ms = wall_ms(test_run);
-    result->said.bytes = test_run->fetch.fetched_bytes;
+    result->body.bytes = test_run->fetch.fetched_bytes;
     /* If the clock was set back meanwhile, the duration is unknown. */
-    result->said.ended_ms = now_ms > result->said.begun_ms ? now_ms : result->said.begun_ms;
-    return sr_test_result_sign(&result->said, test_run->options->signing_seed, &result->file, err);
+    result->body.ended_ms = now_ms > result->body.begun_ms ? now_ms : result->body.begun_ms;
+    return sr_test_result_sign(&result->body, test_run->options->signing_seed, &result->file, err);
 }
 
 static int run_test(struct test_run *test_run, struct sr_err *err)
@@ -308,6 +308,6 @@ int sr_restore_test_result_put(const struct sr_restore_test_result *result,
 {
     struct sr_target_put_options options = {.replace = true};
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_test_result_name(result->said.cluster_id, result->said.sequence, name);
+    sr_test_result_name(result->body.cluster_id, result->body.sequence, name);
     return sr_target_put_bytes(target, name, result->file.data, result->file.size, &options, err);
 }

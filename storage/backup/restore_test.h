@@ -49,9 +49,9 @@ struct sr_restore_test_options {
 };
 
 struct sr_restore_test_result {
-    Strongroom__Proof said;
+    Strongroom__Proof body;
     struct sr_buf file; /* the signed result, to store under sr_test_result_name */
-    /* What @said points into. */
+    /* What @body points into. */
     char target_name[SR_MANIFEST_TEXT_CHARS_MAX + 1];
     char reason[SR_MANIFEST_TEXT_CHARS_MAX + 1];
     char tester[SR_MANIFEST_TEXT_CHARS_MAX + 1];

@@ -15,8 +15,8 @@
 bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES])
 {
     const uint8_t *next = manifest->public_key;
-    for (size_t i = manifest->said->n_former_keys; i > 0; i--) {
-        const Strongroom__FormerKey *former = manifest->said->former_keys[i - 1];
+    for (size_t i = manifest->body->n_former_keys; i > 0; i--) {
+        const Strongroom__FormerKey *former = manifest->body->former_keys[i - 1];
         if (!sr_rotation_chain_verify(former->public_key.data, former->signature.data, next)) {
             return false;
         }
@@ -40,7 +40,7 @@ static size_t count_before(const Strongroom__OffsiteRecord *catalog,
     return count;
 }
 
-void sr_signers_tell(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *catalog,
+void sr_signers_fill(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES])
 {
     Strongroom__Manifest *manifest = &draft->manifest;

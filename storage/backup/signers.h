@@ -14,7 +14,7 @@ bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SI
 
 /* Say in @draft who signed before @signer, as @catalog knows, and, in a full backup, which changes
  * were the last. Nothing while there was no other key. @catalog must outlive @draft. */
-void sr_signers_tell(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *catalog,
+void sr_signers_fill(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES]);
 
 #endif

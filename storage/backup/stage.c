@@ -98,7 +98,7 @@ static int put_step(struct staging *staging, struct sr_err *err)
     (void)posix_fadvise(staging->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     status = put_archive(staging, manifest, err);
     close(staging->fd);
-    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", manifest->said->object);
+    return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", manifest->body->object);
 }
 
 /* ---- What came of it ---- */
@@ -108,7 +108,7 @@ static int compare_hash(const struct staging *staging, struct sr_stage_result *r
                         struct sr_err *err)
 {
     const struct sr_plan *plan = staging->stage->plan;
-    const Strongroom__Manifest *said = sr_plan_last(plan)->said;
+    const Strongroom__Manifest *body = sr_plan_last(plan)->body;
     const struct sr_staged_result *staged = &result->staged;
     if (sr_plan_stops_within(plan)) {
         return plan->until_revision == 0 || staged->revision == plan->until_revision
@@ -116,18 +116,18 @@ static int compare_hash(const struct staging *staging, struct sr_stage_result *r
                    : sr_err_set(err, SR_CORRUPT, "revision %" PRId64 " was reached, not %" PRId64,
                                 staged->revision, plan->until_revision);
     }
-    if (staged->revision != said->until_revision) {
+    if (staged->revision != body->until_revision) {
         return sr_err_set(err, SR_CORRUPT,
                           "revision %" PRId64 " was reached, and the manifest %s says %" PRId64,
-                          staged->revision, said->object, said->until_revision);
+                          staged->revision, body->object, body->until_revision);
     }
-    if (said->state_hash.len != sizeof(staged->state_hash) || !staged->state_hash_is_original) {
+    if (body->state_hash.len != sizeof(staged->state_hash) || !staged->state_hash_is_original) {
         return SR_OK;
     }
     if (memcmp(staged->state_hash, staging->info.state_hash, sizeof(staged->state_hash)) != 0) {
         return sr_err_set(err, SR_CORRUPT,
                           "the state hash is another one than the manifest of %s says",
-                          said->object);
+                          body->object);
     }
     result->state_hash_is_verified = true;
     memcpy(result->keyed_state, staging->info.keyed_state, sizeof(result->keyed_state));

@@ -347,7 +347,7 @@ static int finish_state(struct sr_staged *staged, struct sr_err *err)
     return status;
 }
 
-static void tell_result(const struct sr_staged *staged, struct sr_staged_result *ret)
+static void fill_result(const struct sr_staged *staged, struct sr_staged_result *ret)
 {
     const struct sr_state *state = &staged->state;
 
@@ -383,7 +383,7 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
         status = sr_staged_take_subjects(staged, err);
     }
     if (status == SR_OK) {
-        tell_result(staged, ret);
+        fill_result(staged, ret);
     }
     staged->phase = SR_STAGED_FAILED; /* there is nothing left to be done */
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");

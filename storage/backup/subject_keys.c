@@ -97,7 +97,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
                 struct sr_buf *file, struct sr_err *err)
 {
     struct sr_manifest_draft signers = {.manifest = STRONGROOM__MANIFEST__INIT};
-    Strongroom__SubjectKeys said = STRONGROOM__SUBJECT_KEYS__INIT;
+    Strongroom__SubjectKeys body = STRONGROOM__SUBJECT_KEYS__INIT;
     uint8_t digest[SR_SHA256_BYTES];
     char object[SR_TARGET_NAME_MAX];
     struct sr_buf payload = {0};
@@ -107,15 +107,15 @@ static int sign(const char *name, const struct sr_buf *wrapped,
         return status;
     }
     signers.manifest.kind = SR_ARCHIVE_FULL;
-    sr_signers_tell(&signers, catalog, secret->public_key);
+    sr_signers_fill(&signers, catalog, secret->public_key);
     (void)snprintf(object, sizeof(object), "%s", name);
-    said.object = object;
-    said.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
-    said.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
-    said.former_keys = signers.manifest.former_keys;
-    said.n_former_keys = signers.manifest.n_former_keys;
+    body.object = object;
+    body.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
+    body.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
+    body.former_keys = signers.manifest.former_keys;
+    body.n_former_keys = signers.manifest.n_former_keys;
     (void)strongroom__subject_keys__pack(
-        &said, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&said)));
+        &body, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&body)));
     status = sr_signed_pack(LABEL, secret->signing_seed,
                             (struct sr_bytes){payload.data, payload.size}, file, err);
     sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
@@ -148,16 +148,16 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
 
 /* ---- Opening ---- */
 
-static bool is_trusted(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_SIGNING_BYTES],
+static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
                        const char *fingerprint)
 {
-    Strongroom__Manifest line = {.former_keys = said->former_keys,
-                                 .n_former_keys = said->n_former_keys};
-    struct sr_manifest signers = {.said = &line};
+    Strongroom__Manifest line = {.former_keys = body->former_keys,
+                                 .n_former_keys = body->n_former_keys};
+    struct sr_manifest signers = {.body = &line};
     const uint8_t *known = NULL;
     memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
-    for (size_t i = 0; i < said->n_former_keys; i++) {
-        const Strongroom__FormerKey *former = said->former_keys[i];
+    for (size_t i = 0; i < body->n_former_keys; i++) {
+        const Strongroom__FormerKey *former = body->former_keys[i];
         if (i == SR_BACKUP_RETIRED_KEYS_MAX || former->public_key.len != SR_SIGNING_BYTES ||
             former->signature.len != SR_SIGNATURE_BYTES) {
             return false;
@@ -170,22 +170,22 @@ static bool is_trusted(const Strongroom__SubjectKeys *said, const uint8_t signer
            (known != NULL && sr_signers_have(&signers, known));
 }
 
-static int check_said(const Strongroom__SubjectKeys *said, const char *name,
+static int check_body(const Strongroom__SubjectKeys *body, const char *name,
                       const struct sr_buf *ciphertext, struct sr_err *err)
 {
     uint8_t digest[SR_SHA256_BYTES];
-    if (strcmp(said->object, name) != 0) {
+    if (strcmp(body->object, name) != 0) {
         return sr_err_set(err, SR_CORRUPT, "swapped: it was signed under another name");
     }
     int status = sr_sha256((struct sr_bytes){ciphertext->data, ciphertext->size}, digest, err);
-    if (status == SR_OK && (said->sha256.len != sizeof(digest) ||
-                            memcmp(digest, said->sha256.data, sizeof(digest)) != 0)) {
+    if (status == SR_OK && (body->sha256.len != sizeof(digest) ||
+                            memcmp(digest, body->sha256.data, sizeof(digest)) != 0)) {
         return sr_err_set(err, SR_CORRUPT, "edited: its bytes are not those that were signed");
     }
     return status;
 }
 
-static int decrypt(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_SIGNING_BYTES],
+static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
                   const struct sr_archive_keyring *keyring, struct sr_buf *file, struct sr_err *err)
 {
     struct sr_archive_keys keys = sr_archive_keys_of(keyring);
@@ -193,8 +193,8 @@ static int decrypt(const Strongroom__SubjectKeys *said, const uint8_t signer[SR_
     if (keyring->secret != NULL && memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
         return sr_err_set(err, SR_AGAIN, "the archive secret has changed meanwhile");
     }
-    int status = keys.unwrap(keys.arg, (struct sr_bytes){said->wrapped.data, said->wrapped.len},
-                             sr_bytes_of(said->object), key, err);
+    int status = keys.unwrap(keys.arg, (struct sr_bytes){body->wrapped.data, body->wrapped.len},
+                             sr_bytes_of(body->object), key, err);
     if (status != SR_OK) {
         return status;
     }
@@ -225,15 +225,15 @@ int sr_subject_keys_open(const char *name, const char *fingerprint,
     }
     struct sr_arena arena;
     sr_arena_init(&arena, SR_SIGNED_BYTES_MAX);
-    const Strongroom__SubjectKeys *said = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
+    const Strongroom__SubjectKeys *body = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
         &strongroom__subject_keys__descriptor, &arena, payload, size, NULL);
     status =
-        said != NULL &&
-                (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(said, signer, fingerprint))
-            ? check_said(said, name, file, err)
+        body != NULL &&
+                (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(body, signer, fingerprint))
+            ? check_body(body, name, file, err)
             : sr_err_set(err, SR_CORRUPT, "foreign: another key has signed it, or a newer version");
     if (status == SR_OK && keyring != NULL) {
-        status = decrypt(said, signer, keyring, file, err);
+        status = decrypt(body, signer, keyring, file, err);
     }
     sr_arena_close(&arena);
     sr_free(payload);

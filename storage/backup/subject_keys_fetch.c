@@ -122,10 +122,10 @@ int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_sour
     struct sr_subject_keys_name needed = {0};
     sr_subject_keys_need(&needed, plan->reach_keys);
     for (size_t i = 0; i < plan->full_count; i++) {
-        sr_subject_keys_need(&needed, plan->full[i]->said->subject_keys);
+        sr_subject_keys_need(&needed, plan->full[i]->body->subject_keys);
     }
     for (size_t i = 0; i < plan->incremental_count; i++) {
-        sr_subject_keys_need(&needed, plan->incrementals[i]->said->subject_keys);
+        sr_subject_keys_need(&needed, plan->incrementals[i]->body->subject_keys);
     }
     if (needed.point.epoch == 0) {
         return SR_OK;

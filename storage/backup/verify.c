@@ -32,10 +32,10 @@ struct verifying {
     pthread_mutex_t lock;      /* counters, and each, while archives are read */
 };
 
-static void note_fault(struct verifying *verifying, const char *text)
+static void record_fault(struct verifying *verifying, const char *text)
 {
     verifying->verified->faults++;
-    sr_plan_note(verifying->planning.plan, "%s", text);
+    sr_plan_warn(verifying->planning.plan, "%s", text);
 }
 
 /* ---- Archives ---- */
@@ -50,12 +50,12 @@ static bool is_fault(int status)
 /* Whether it was pruned since its manifest was read. */
 static bool is_gone(struct sr_target *target, const struct sr_manifest *manifest)
 {
-    const Strongroom__Manifest *said = manifest->said;
+    const Strongroom__Manifest *body = manifest->body;
     struct sr_target_object object;
     struct sr_err ignored = {0};
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_name(said->cluster_id, (enum sr_archive_kind)said->kind, said->sequence,
-                   said->until_revision, SR_OBJECT_MANIFEST, name);
+    sr_object_name(body->cluster_id, (enum sr_archive_kind)body->kind, body->sequence,
+                   body->until_revision, SR_OBJECT_MANIFEST, name);
     return sr_target_head(target, name, &object, &ignored) == SR_NOT_FOUND;
 }
 
@@ -63,15 +63,15 @@ static void count(struct verifying *verifying, const struct sr_manifest *manifes
                   const char *fault)
 {
     struct sr_verified *verified = verifying->verified;
-    const Strongroom__Manifest *said = manifest->said;
+    const Strongroom__Manifest *body = manifest->body;
     pthread_mutex_lock(&verifying->lock);
     if (fault != NULL) {
         verified->faults++;
     } else {
-        verified->full_backups += said->kind == SR_ARCHIVE_FULL ? 1 : 0;
-        verified->incrementals += said->kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
-        verified->bytes += said->size;
-        verified->versions += looked_into ? said->versions : 0;
+        verified->full_backups += body->kind == SR_ARCHIVE_FULL ? 1 : 0;
+        verified->incrementals += body->kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
+        verified->bytes += body->size;
+        verified->versions += looked_into ? body->versions : 0;
         verified->undecryptable += looked_into || verifying->verify->key == NULL ? 0 : 1;
     }
     if (verifying->verify->each != NULL) {
@@ -96,7 +96,7 @@ static int check_archive(void *arg, struct sr_target *target, size_t index, stru
         return SR_OK;
     }
     if (status != SR_OK && !is_fault(status)) {
-        return sr_err_set(err, status, "%s: %s", manifest->said->object, local.text);
+        return sr_err_set(err, status, "%s: %s", manifest->body->object, local.text);
     }
     count(verifying, manifest, key != NULL, status == SR_OK ? NULL : local.text);
     return SR_OK;
@@ -139,7 +139,7 @@ static void judge_signers(struct verifying *verifying, struct sr_manifest *const
     }
     if (err->status != SR_OK && !verifying->has_strangers) {
         verifying->has_strangers = true;
-        note_fault(verifying, err->text);
+        record_fault(verifying, err->text);
     }
 }
 
@@ -154,8 +154,8 @@ static int open_manifests(struct verifying *verifying, const struct sr_object_pa
     verifying->count =
         before + sr_plan_believe(&verifying->planning, fresh, verifying->count - before);
     for (size_t i = before; i < verifying->count; i++) {
-        sr_subject_keys_need(&verifying->needed, verifying->list[i]->said->subject_keys);
-        int64_t reach = verifying->list[i]->said->until_revision;
+        sr_subject_keys_need(&verifying->needed, verifying->list[i]->body->subject_keys);
+        int64_t reach = verifying->list[i]->body->until_revision;
         verifying->reach = reach > verifying->reach ? reach : verifying->reach;
     }
     return status;
@@ -176,12 +176,12 @@ static void check_chains(struct verifying *verifying, bool is_oldest)
     struct sr_err err = {0};
     int status = sr_plan_check_chains(verifying->list, verifying->count, &found, &err);
     if (status != SR_OK) {
-        note_fault(verifying, err.text);
+        record_fault(verifying, err.text);
         return;
     }
     if (is_oldest && verifying->planning.unreadable.status == SR_OK) {
-        sr_plan_note_missing(verifying->planning.plan,
-                             (enum sr_archive_kind)verifying->list[0]->said->kind, &found);
+        sr_plan_warn_missing(verifying->planning.plan,
+                             (enum sr_archive_kind)verifying->list[0]->body->kind, &found);
     }
 }
 
@@ -208,7 +208,7 @@ static void keep_oldest(struct verifying *verifying)
 {
     size_t oldest = 0;
     for (size_t i = 1; i < verifying->count; i++) {
-        if (verifying->list[i]->said->sequence < verifying->list[oldest]->said->sequence) {
+        if (verifying->list[i]->body->sequence < verifying->list[oldest]->body->sequence) {
             oldest = i;
         }
     }
@@ -266,7 +266,7 @@ static void check_age(struct verifying *verifying)
                        "stale: all that is there ends at revision %lld, and %lld is known to have "
                        "been shipped",
                        (long long)verifying->reach, (long long)known);
-        note_fault(verifying, text);
+        record_fault(verifying, text);
     }
 }
 
@@ -280,7 +280,7 @@ static int verify_subject_keys(struct verifying *verifying, struct sr_err *err)
                                        &keys, err);
     sr_buf_wipe(&keys);
     if (is_fault(status)) {
-        note_fault(verifying, err->text);
+        record_fault(verifying, err->text);
         return SR_OK;
     }
     return status;

@@ -32,7 +32,7 @@ static int take_piece(void *arg, const void *data, size_t size, struct sr_err *e
 {
     struct stream *stream = arg;
     if (size > stream->room - stream->have) {
-        return sr_manifest_check_object(stream->manifest, stream->manifest->said->size + 1, no_hash,
+        return sr_manifest_check_object(stream->manifest, stream->manifest->body->size + 1, no_hash,
                                         err);
     }
     memcpy(stream->group + stream->have, data, size);
@@ -45,26 +45,26 @@ static int take_piece(void *arg, const void *data, size_t size, struct sr_err *e
 /* The object ends before the group does. Find out how long it is. */
 static int explain_end(const struct stream *stream, struct sr_err *err)
 {
-    const Strongroom__Manifest *said = stream->manifest->said;
+    const Strongroom__Manifest *body = stream->manifest->body;
     struct sr_target_object object;
-    int status = sr_target_head(stream->target, said->object, &object, err);
+    int status = sr_target_head(stream->target, body->object, &object, err);
     if (status != SR_OK) {
         return status;
     }
-    return object.size < said->size
+    return object.size < body->size
                ? sr_manifest_check_object(stream->manifest, object.size, no_hash, err)
-               : sr_err_set(err, SR_AGAIN, "%s: it changed while it was read", said->object);
+               : sr_err_set(err, SR_AGAIN, "%s: it changed while it was read", body->object);
 }
 
 /* Read one group. The last one is read up to the end of the object, to see whether anything follows
  * it. */
 static int get_group(struct stream *stream, struct sr_err *err)
 {
-    const Strongroom__Manifest *said = stream->manifest->said;
-    bool last = stream->offset + stream->room == said->size;
+    const Strongroom__Manifest *body = stream->manifest->body;
+    bool last = stream->offset + stream->room == body->size;
     struct sr_err local = {0};
     stream->have = 0;
-    int status = sr_target_get(stream->target, said->object, stream->offset,
+    int status = sr_target_get(stream->target, body->object, stream->offset,
                                last ? 0 : stream->room, take_piece, stream, &local);
     if (status == SR_INVALID) {
         status = explain_end(stream, &local);
@@ -85,7 +85,7 @@ static int check_group(const struct stream *stream, struct sr_err *err)
 {
     uint8_t sum[SR_SHA256_BYTES];
     int status = sr_sha256((struct sr_bytes){stream->group, stream->have}, sum, err);
-    if (status == SR_OK && memcmp(sum, stream->manifest->said->groups[stream->number].data,
+    if (status == SR_OK && memcmp(sum, stream->manifest->body->groups[stream->number].data,
                                   SR_ARCHIVE_DIGEST_BYTES) != 0) {
         return sr_err_set(err, SR_CORRUPT,
                           "edited: it has other bytes between %" PRIu64 " and %" PRIu64
@@ -99,7 +99,7 @@ static int check_group(const struct stream *stream, struct sr_err *err)
  * damaged on the way. */
 static int next_group(struct stream *stream, struct sr_err *err)
 {
-    uint64_t left = stream->manifest->said->size - stream->offset;
+    uint64_t left = stream->manifest->body->size - stream->offset;
     stream->room = left < SR_ARCHIVE_GROUP_BYTES ? (size_t)left : SR_ARCHIVE_GROUP_BYTES;
     int status = SR_CORRUPT;
     for (int i = 0; i < 2 && status == SR_CORRUPT; i++) {
@@ -124,7 +124,7 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
         stream->offset += stream->have;
         stream->have = 0;
         stream->at = 0;
-        if (stream->offset < stream->manifest->said->size) {
+        if (stream->offset < stream->manifest->body->size) {
             status = next_group(stream, &stream->err);
         }
     }
@@ -142,7 +142,7 @@ static int compare_bytes(struct stream *stream, struct sr_err *err)
 {
     const struct sr_manifest *manifest = stream->manifest;
     int status = SR_OK;
-    while (status == SR_OK && stream->offset < manifest->said->size) {
+    while (status == SR_OK && stream->offset < manifest->body->size) {
         status = next_group(stream, err);
         stream->offset += stream->have;
     }
@@ -167,7 +167,7 @@ int sr_verify_archive(struct sr_target *target, const struct sr_manifest *manife
                       const struct sr_recovery_private *key, const atomic_bool *stopping,
                       struct sr_err *err)
 {
-    uint64_t size = manifest->said->size;
+    uint64_t size = manifest->body->size;
     struct stream stream = {.target = target, .manifest = manifest, .stopping = stopping};
     stream.group = sr_alloc(size < SR_ARCHIVE_GROUP_BYTES ? (size_t)size : SR_ARCHIVE_GROUP_BYTES);
     int status = key != NULL ? read_records(&stream, key, err) : compare_bytes(&stream, err);

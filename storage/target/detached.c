@@ -28,7 +28,7 @@ struct detached {
 /* ---- Asking ---- */
 
 /* Receives bytes or objects from the thread. */
-typedef int (*told_cb)(void *arg, const void *data, size_t size, struct sr_err *err);
+typedef int (*chunk_cb)(void *arg, const void *data, size_t size, struct sr_err *err);
 
 static struct detached *detached_of(struct sr_target *target)
 {
@@ -68,41 +68,41 @@ static void wait_a_little(struct detached *detached, struct patience *patience)
     }
 }
 
-/* Lock held on entry and return, but not while @told runs. The thread waits meanwhile. */
-static void reply(struct sr_detached_worker *worker, told_cb told, void *arg)
+/* Lock held on entry and return, but not while @on_chunk runs. The thread waits meanwhile. */
+static void deliver_chunk(struct sr_detached_worker *worker, chunk_cb on_chunk, void *arg)
 {
     struct sr_err err = {0};
-    const void *data = worker->told;
-    size_t size = worker->told_size;
-    sr_check(told != NULL); /* only GET and LIST tell something */
+    const void *data = worker->chunk;
+    size_t size = worker->chunk_size;
+    sr_check(on_chunk != NULL); /* only GET and LIST tell something */
     pthread_mutex_unlock(&worker->mutex);
-    int status = told(arg, data, size, &err);
+    int status = on_chunk(arg, data, size, &err);
     pthread_mutex_lock(&worker->mutex);
     worker->reply = status;
     worker->reply_err = err;
-    worker->state = ASKED;
+    worker->state = RUNNING;
     pthread_cond_broadcast(&worker->changed);
 }
 
-static int give_up(struct detached *detached, const struct patience *patience, struct sr_err *err)
+static int abandon_job(struct detached *detached, const struct patience *patience, struct sr_err *err)
 {
-    detached->worker->given_up = true;
+    detached->worker->abandoned = true;
     pthread_cond_broadcast(&detached->worker->changed);
     return patience->is_cancelled ? sr_err_set(err, SR_CLOSED, "the node stops")
                                   : sr_err_set(err, SR_TIMEOUT, "the file system does not answer");
 }
 
 /* Lock held. */
-static int await(struct detached *detached, told_cb told, void *arg, struct sr_err *err)
+static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct sr_err *err)
 {
     struct sr_detached_worker *worker = detached->worker;
     struct patience patience = {.left_ms = detached->patience_ms};
     while (worker->state != DONE) {
-        if (worker->state == TOLD) {
-            reply(worker, told, arg);
+        if (worker->state == CHUNK_READY) {
+            deliver_chunk(worker, on_chunk, arg);
             patience.left_ms = detached->patience_ms;
         } else if (patience.left_ms == 0) {
-            return give_up(detached, &patience, err);
+            return abandon_job(detached, &patience, err);
         } else {
             wait_a_little(detached, &patience);
         }
@@ -115,8 +115,8 @@ static int await(struct detached *detached, told_cb told, void *arg, struct sr_e
     return worker->job.status;
 }
 
-/* Let the thread do @job, and wait for the results in it. @told and @arg: only for GET and LIST. */
-static int ask_worker(struct sr_target *target, struct job *job, told_cb told, void *arg,
+/* Let the thread do @job, and wait for the results in it. @on_chunk and @arg: only for GET and LIST. */
+static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_chunk, void *arg,
                       struct sr_err *err)
 {
     struct detached *detached = detached_of(target);
@@ -133,10 +133,10 @@ static int ask_worker(struct sr_target *target, struct job *job, told_cb told, v
     }
     if (status == SR_OK) {
         worker->job = *job;
-        worker->state = ASKED;
+        worker->state = RUNNING;
         pthread_cond_broadcast(&worker->changed);
-        status = await(detached, told, arg, err);
-        *job = worker->given_up ? *job : worker->job;
+        status = await(detached, on_chunk, arg, err);
+        *job = worker->abandoned ? *job : worker->job;
     }
     atomic_store(&target->moved_bytes, atomic_load(&worker->inner->moved_bytes));
     pthread_mutex_unlock(&worker->mutex);
@@ -155,7 +155,7 @@ static struct job job_of(enum call call, const char *name)
 static int detached_probe(struct sr_target *target, struct sr_err *err)
 {
     struct job job = {.call = PROBE};
-    return ask_worker(target, &job, NULL, NULL, err);
+    return run_on_worker(target, &job, NULL, NULL, err);
 }
 
 static int detached_put_begin(struct sr_target *target, const char *name,
@@ -164,7 +164,7 @@ static int detached_put_begin(struct sr_target *target, const char *name,
 {
     struct job job = job_of(PUT_BEGIN, name);
     job.options = *options;
-    int status = ask_worker(target, &job, NULL, NULL, err);
+    int status = run_on_worker(target, &job, NULL, NULL, err);
     if (status == SR_OK) {
         *ret = sr_zalloc(sizeof(**ret));
     }
@@ -178,14 +178,14 @@ static int detached_put_write(struct sr_target_put *put, const void *data, size_
     struct job job = {.call = PUT_WRITE};
     sr_buf_clear(&worker->data); /* it is idle: the put before has succeeded */
     sr_buf_append(&worker->data, data, size);
-    return ask_worker(put->target, &job, NULL, NULL, err);
+    return run_on_worker(put->target, &job, NULL, NULL, err);
 }
 
 static int detached_put_finish(struct sr_target_put *put, struct sr_target_object *ret,
                                struct sr_err *err)
 {
     struct job job = {.call = PUT_FINISH};
-    int status = ask_worker(put->target, &job, NULL, NULL, err);
+    int status = run_on_worker(put->target, &job, NULL, NULL, err);
     *ret = job.object;
     sr_free(put);
     return status;
@@ -194,7 +194,7 @@ static int detached_put_finish(struct sr_target_put *put, struct sr_target_objec
 static void detached_put_abort(struct sr_target_put *put)
 {
     struct job job = {.call = PUT_ABORT};
-    (void)ask_worker(put->target, &job, NULL, NULL,
+    (void)run_on_worker(put->target, &job, NULL, NULL,
                      NULL); /* if nobody answers, the thread does it later
                              */
     sr_free(put);
@@ -206,14 +206,14 @@ static int detached_get(struct sr_target *target, const char *name, uint64_t off
     struct job job = job_of(GET, name);
     job.offset = offset;
     job.size = size;
-    return ask_worker(target, &job, take, arg, err);
+    return run_on_worker(target, &job, take, arg, err);
 }
 
 static int detached_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
                          struct sr_err *err)
 {
     struct job job = job_of(HEAD, name);
-    int status = ask_worker(target, &job, NULL, NULL, err);
+    int status = run_on_worker(target, &job, NULL, NULL, err);
     *ret = job.object;
     return status;
 }
@@ -239,13 +239,13 @@ static int detached_list(struct sr_target *target, const char *prefix, sr_target
 {
     struct each each = {call, arg};
     struct job job = job_of(LIST, prefix);
-    return ask_worker(target, &job, each_object, &each, err);
+    return run_on_worker(target, &job, each_object, &each, err);
 }
 
 static int detached_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
     struct job job = job_of(REMOVE, name);
-    return ask_worker(target, &job, NULL, NULL, err);
+    return run_on_worker(target, &job, NULL, NULL, err);
 }
 
 static int detached_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,
@@ -253,7 +253,7 @@ static int detached_clean(struct sr_target *target, const char *prefix, uint64_t
 {
     struct job job = job_of(CLEAN, prefix);
     job.before_ms = before_ms;
-    int status = ask_worker(target, &job, NULL, NULL, err);
+    int status = run_on_worker(target, &job, NULL, NULL, err);
     *ret_count = job.count;
     return status;
 }

@@ -23,7 +23,7 @@
 #include "base/buf.h"
 #include "storage/target/target_impl.h"
 
-enum state { IDLE, ASKED, TOLD, DONE };
+enum state { IDLE, RUNNING, CHUNK_READY, DONE };
 enum call { PROBE, PUT_BEGIN, PUT_WRITE, PUT_FINISH, PUT_ABORT, GET, HEAD, LIST, REMOVE, CLEAN };
 
 struct job {
@@ -44,13 +44,13 @@ struct sr_detached_worker {
     pthread_mutex_t mutex; /* all below */
     pthread_cond_t changed;
     enum state state;
-    bool given_up; /* nobody waits for the job any more */
+    bool abandoned; /* nobody waits for the job any more */
     bool closed;   /* nor for another one */
     struct job job;
     struct sr_buf data;        /* to be put */
     struct sr_target_put *put; /* of inner, that is open; the thread's own */
-    const void *told;          /* to the caller: bytes, or objects */
-    size_t told_size;
+    const void *chunk;          /* to the caller: bytes, or objects */
+    size_t chunk_size;
     int reply; /* the caller's */
     struct sr_err reply_err;
 };

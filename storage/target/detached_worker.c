@@ -12,20 +12,20 @@
 #define OBJECTS_MAX ((size_t)1000) /* that are passed on at a time */
 
 /* Give the caller @size bytes at @data, and wait for its answer. */
-static int tell_caller(void *arg, const void *data, size_t size, struct sr_err *err)
+static int send_chunk(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     struct sr_detached_worker *worker = arg;
     pthread_mutex_lock(&worker->mutex);
-    if (!worker->given_up) {
-        worker->told = data;
-        worker->told_size = size;
-        worker->state = TOLD;
+    if (!worker->abandoned) {
+        worker->chunk = data;
+        worker->chunk_size = size;
+        worker->state = CHUNK_READY;
         pthread_cond_broadcast(&worker->changed);
     }
-    while (worker->state == TOLD && !worker->given_up) {
+    while (worker->state == CHUNK_READY && !worker->abandoned) {
         pthread_cond_wait(&worker->changed, &worker->mutex);
     }
-    int status = worker->given_up ? SR_CLOSED : worker->reply;
+    int status = worker->abandoned ? SR_CLOSED : worker->reply;
     if (status != SR_OK && err != NULL) {
         *err = worker->reply_err;
     }
@@ -39,10 +39,10 @@ struct listing {
     struct sr_buf objects;
 };
 
-static int tell_objects(struct listing *listing, struct sr_err *err)
+static int flush_objects(struct listing *listing, struct sr_err *err)
 {
     int status = listing->objects.size == 0 ? SR_OK
-                                            : tell_caller(listing->worker, listing->objects.data,
+                                            : send_chunk(listing->worker, listing->objects.data,
                                                           listing->objects.size, err);
     sr_buf_clear(&listing->objects);
     return status;
@@ -53,7 +53,7 @@ static int take_object(void *arg, const struct sr_target_object *object, struct 
     struct listing *listing = arg;
     sr_buf_append(&listing->objects, object, sizeof(*object));
     return listing->objects.size < OBJECTS_MAX * sizeof(*object) ? SR_OK
-                                                                 : tell_objects(listing, err);
+                                                                 : flush_objects(listing, err);
 }
 
 static int list(struct sr_detached_worker *worker, struct job *job)
@@ -62,7 +62,7 @@ static int list(struct sr_detached_worker *worker, struct job *job)
     int status =
         worker->inner->kind->list(worker->inner, job->name, take_object, &listing, &job->err);
     if (status == SR_OK) {
-        status = tell_objects(&listing, &job->err);
+        status = flush_objects(&listing, &job->err);
     }
     sr_buf_close(&listing.objects);
     return status;
@@ -120,7 +120,7 @@ static int perform(struct sr_detached_worker *worker, struct job *job)
         put_abort(worker);
         return SR_OK;
     case GET:
-        return kind->get(inner, job->name, job->offset, job->size, tell_caller, worker, &job->err);
+        return kind->get(inner, job->name, job->offset, job->size, send_chunk, worker, &job->err);
     case HEAD:
         return kind->head(inner, job->name, &job->object, &job->err);
     case LIST:
@@ -147,21 +147,21 @@ void *sr_detached_run(void *arg)
 {
     struct sr_detached_worker *worker = arg;
     pthread_mutex_lock(&worker->mutex);
-    while (worker->state == ASKED || !worker->closed) {
-        if (worker->state != ASKED) {
+    while (worker->state == RUNNING || !worker->closed) {
+        if (worker->state != RUNNING) {
             pthread_cond_wait(&worker->changed, &worker->mutex);
             continue;
         }
         pthread_mutex_unlock(&worker->mutex);
         worker->job.status = perform(worker, &worker->job);
         pthread_mutex_lock(&worker->mutex);
-        if (worker->given_up) { /* nobody will finish an open put */
+        if (worker->abandoned) { /* nobody will finish an open put */
             pthread_mutex_unlock(&worker->mutex);
             put_abort(worker);
             pthread_mutex_lock(&worker->mutex);
         }
-        worker->state = worker->given_up ? IDLE : DONE;
-        worker->given_up = false;
+        worker->state = worker->abandoned ? IDLE : DONE;
+        worker->abandoned = false;
         pthread_cond_broadcast(&worker->changed);
     }
     pthread_mutex_unlock(&worker->mutex);

@@ -225,7 +225,7 @@ static void take_settings(struct sr_s3 *s3, const struct sr_target_config *confi
 
 /* A server that does not support ?location answers with a list of objects instead. */
 struct location {
-    bool is_told; /* "": the default region */
+    bool is_reported; /* "": the default region */
     char region[64];
 };
 
@@ -236,7 +236,7 @@ static int on_location(void *arg, const char *parent, const char *name, const ch
     (void)err;
     struct location *location = arg;
     if (strcmp(name, "LocationConstraint") == 0 && consists_of(text, WORD, 0, 63)) {
-        location->is_told = true;
+        location->is_reported = true;
         snprintf(location->region, sizeof(location->region), "%s",
                  strcmp(text, "EU") == 0 ? "eu-west-1" : text);
     }
@@ -255,7 +255,7 @@ static int on_lock(void *arg, const char *parent, const char *name, const char *
 }
 
 /* Ask the bucket about @query and read the answer. */
-static int ask_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call, void *arg,
+static int query_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call, void *arg,
                       struct sr_err *err)
 {
     struct sr_s3_request request = {.method = SR_HTTP_GET,
@@ -270,13 +270,13 @@ static int ask_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call
 
 static int check_location(struct sr_s3 *s3, const char *header, struct sr_err *err)
 {
-    struct location location = {.is_told = header[0] != 0};
+    struct location location = {.is_reported = header[0] != 0};
     int status = SR_OK;
     snprintf(location.region, sizeof(location.region), "%s", header);
-    if (!location.is_told) {
-        status = ask_bucket(s3, "location=", on_location, &location, err);
+    if (!location.is_reported) {
+        status = query_bucket(s3, "location=", on_location, &location, err);
     }
-    if (status == SR_OK && !location.is_told) {
+    if (status == SR_OK && !location.is_reported) {
         status = sr_err_set(err, SR_REJECTED, "the answer is about something else");
     }
     if (status != SR_OK) {
@@ -309,7 +309,7 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     if (status != SR_OK || s3->object_lock_mode == SR_TARGET_LOCK_NONE) {
         return status;
     }
-    status = ask_bucket(s3, "object-lock=", on_lock, &locks, err);
+    status = query_bucket(s3, "object-lock=", on_lock, &locks, err);
     if (status == SR_NOT_FOUND || (status == SR_OK && !locks)) {
         return sr_err_set(err, SR_REJECTED,
                           "a lock is configured, but the bucket was made without object lock");

@@ -88,7 +88,7 @@ int main(int argc, char **argv)
     }
     struct sr_backup_secret *secret = steal(argv[1]);
     struct sr_manifest *manifest = read_manifest(argv[2]);
-    Strongroom__Manifest *said = manifest->said;
+    Strongroom__Manifest *said = manifest->body;
     said->sequence = strtoull(argv[3], NULL, 10);
     said->until_revision = strtoll(argv[4], NULL, 10);
     sr_object_name(said->cluster_id, (enum sr_archive_kind)said->kind, said->sequence,

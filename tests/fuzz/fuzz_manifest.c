@@ -28,7 +28,7 @@ static void read_file(struct sr_bytes file)
     struct sr_err err;
     if (sr_manifest_open(file, &nothing, &manifest, &err) == SR_OK) {
         struct sr_manifest_chain chain;
-        sr_check(sr_manifest_sign(manifest->said, seed, &again, sha256, &err) == SR_OK);
+        sr_check(sr_manifest_sign(manifest->body, seed, &again, sha256, &err) == SR_OK);
         sr_check(sr_manifest_chain_check(&manifest, 1, &chain, &err) == SR_OK && chain.count == 1);
         sr_buf_close(&again);
     }

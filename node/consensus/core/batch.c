@@ -291,7 +291,7 @@ static void expire_waiting(struct sr_core *core)
 /* Give up those commands of @batch whose time is up. The others may be much younger. */
 static void expire_batch(struct sr_core *core, struct sr_core_batch *batch)
 {
-    bool same_leader = core->leader != 0 && batch->term == core->noticed_term;
+    bool same_leader = core->leader != 0 && batch->term == core->observed_term;
     struct sr_core_list kept = {0};
     batch->deadline_ms = UINT64_MAX;
     for (struct sr_mail *mail = sr_core_list_pop(&batch->proposals); mail != NULL;

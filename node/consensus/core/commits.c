@@ -32,11 +32,11 @@ static uint64_t reach(const struct sr_core_peer *peer, uint64_t commit)
 bool sr_core_commits_should_send(const struct sr_core *core, struct sr_core_peer *peer,
                           const struct raft_append_entries *append)
 {
-    if (append->n_entries == 0 && !core->ticking && peer->told_term == append->term) {
+    if (append->n_entries == 0 && !core->ticking && peer->notified_term == append->term) {
         return false;
     }
-    peer->told_term = append->term;
-    peer->told_commit = reach(peer, append->leader_commit);
+    peer->notified_term = append->term;
+    peer->notified_commit = reach(peer, append->leader_commit);
     return true;
 }
 
@@ -46,7 +46,7 @@ bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_p
     if (result->rejected != 0) {
         return true;
     }
-    if (peer->has_noticed && result->term == peer->accepted_term &&
+    if (peer->was_commit_only && result->term == peer->accepted_term &&
         result->last_log_index == peer->accepted_index &&
         core->now_ms - peer->accepted_ms < JUST_MS) {
         return false;
@@ -57,12 +57,12 @@ bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_p
     return true;
 }
 
-static void tell_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_t commit)
+static void send_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_t commit)
 {
     uint64_t index = reach(peer, commit);
     uint64_t term = sr_core_term_of(core, index);
-    bool is_needed = peer->awaited > peer->told_commit || index == raft_last_index(&core->raft);
-    if (!peer->up || !is_needed || index <= peer->told_commit || term == 0) {
+    bool is_needed = peer->awaited > peer->notified_commit || index == raft_last_index(&core->raft);
+    if (!peer->up || !is_needed || index <= peer->notified_commit || term == 0) {
         return;
     }
     struct raft_append_entries notice = {.term = raft_current_term(&core->raft),
@@ -70,12 +70,12 @@ static void tell_commit(struct sr_core *core, struct sr_core_peer *peer, uint64_
                                          .prev_log_term = term,
                                          .leader_commit = commit};
     sr_core_encode_append(core, peer, &notice);
-    peer->told_commit = index;
+    peer->notified_commit = index;
 }
 
 void sr_core_commits_turn(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count && sr_core_leads(core); i++) {
-        tell_commit(core, &core->peers[i], raft_commit_index(&core->raft));
+        send_commit(core, &core->peers[i], raft_commit_index(&core->raft));
     }
 }

@@ -211,7 +211,7 @@ static void receive(struct sr_core *core, struct sr_core_peer *peer, const struc
         sr_core_reads_handle_probe_reply(core, peer, envelope->term_probe_reply);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_PROGRESS:
-        sr_core_progress_told(core, peer, envelope->progress);
+        sr_core_progress_received(core, peer, envelope->progress);
         break;
     case STRONGROOM__ENVELOPE__MESSAGE_ROLLBACK_CHECK:
         sr_core_rollback_received(core, peer, envelope->rollback_check);
@@ -308,7 +308,7 @@ void sr_core_turn_end(struct sr_core *core)
 void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info)
 {
     *ret_info = (struct sr_consensus_info){
-        .term = core->noticed_term,
+        .term = core->observed_term,
         .leader = core->leader,
         .is_leader = core->state == RAFT_LEADER,
         .role = sr_core_role(core, core->options.self),

@@ -37,7 +37,7 @@ static void end_doubt(struct sr_core *core)
 {
     core->doubt = (struct sr_core_doubt){0};
     for (size_t i = 0; i < core->peer_count; i++) {
-        core->peers[i].said_term = 0;
+        core->peers[i].reported_term = 0;
     }
 }
 
@@ -49,9 +49,9 @@ static void judge_doubt(struct sr_core *core)
     unsigned other = 0;
     for (size_t i = 0; i < core->peer_count; i++) {
         const struct sr_core_peer *peer = &core->peers[i];
-        if (peer->said_term != 0 && sr_core_is_voter(core, peer->id)) {
-            same += peer->said_term == doubt->term;
-            other += peer->said_term != doubt->term;
+        if (peer->reported_term != 0 && sr_core_is_voter(core, peer->id)) {
+            same += peer->reported_term == doubt->term;
+            other += peer->reported_term != doubt->term;
         }
     }
     if (other > voters / 2) {
@@ -83,7 +83,7 @@ void sr_core_doubt_begin(struct sr_core *core, struct sr_core_peer *peer, uint64
         core->doubt = (struct sr_core_doubt){index, sr_core_term_of(core, index)};
     }
     peer->mistrusted = true;
-    peer->said_term = index == core->doubt.index ? term : ANOTHER_TERM;
+    peer->reported_term = index == core->doubt.index ? term : ANOTHER_TERM;
     if (core->raft.state == RAFT_FOLLOWER &&
         core->raft.follower_state.current_leader.id == peer->id) {
         sr_core_election_forget_leader(core);
@@ -99,7 +99,7 @@ void sr_core_doubt_tick(struct sr_core *core)
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
     envelope.term_probe = &probe;
     for (size_t i = 0; i < core->peer_count && core->doubt.index != 0; i++) {
-        if (core->peers[i].said_term == 0) {
+        if (core->peers[i].reported_term == 0) {
             sr_core_send(core, &core->peers[i], &envelope, NULL, 0);
         }
     }
@@ -108,8 +108,8 @@ void sr_core_doubt_tick(struct sr_core *core)
 void sr_core_doubt_told(struct sr_core *core, struct sr_core_peer *peer,
                         const Strongroom__TermProbeReply *reply)
 {
-    if (reply->entry == core->doubt.index && reply->entry_term != 0 && peer->said_term == 0) {
-        peer->said_term = reply->entry_term;
+    if (reply->entry == core->doubt.index && reply->entry_term != 0 && peer->reported_term == 0) {
+        peer->reported_term = reply->entry_term;
         judge_doubt(core);
     }
 }

@@ -95,7 +95,7 @@ void sr_core_election_tick(struct sr_core *core)
     if (core->raft.state != RAFT_FOLLOWER) {
         return;
     }
-    bool silent = core->now_ms - core->leader_heard_ms >= core->options.election_timeout_ms;
+    bool silent = core->now_ms - core->leader_contact_ms >= core->options.election_timeout_ms;
     bool may_stand = sr_core_is_voter(core, core->options.self) && sr_core_rollback_may_stand(core);
     if (sr_core_sole_voter(core)) {
         if (timer_expires(core) && sr_core_guarded(core, SR_GUARD_SOLE_TERM)) {

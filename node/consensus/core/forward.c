@@ -63,10 +63,10 @@ static bool forward_one(struct sr_core *core, struct sr_core_peer *leader)
     size_t count = gather_commands(core, batch);
     batch->id = ++batches->next_id;
     batch->member = leader->id;
-    batch->term = core->noticed_term;
+    batch->term = core->observed_term;
     Strongroom__Forward forward = STRONGROOM__FORWARD__INIT;
     forward.batch = batch->id;
-    forward.term = core->noticed_term;
+    forward.term = core->observed_term;
     forward.n_lengths = count;
     forward.lengths = core->lengths;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;

@@ -59,7 +59,7 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member);
 
 /* progress.c */
 void sr_core_progress_turn(struct sr_core *core);
-void sr_core_progress_told(struct sr_core *core, const struct sr_core_peer *peer,
+void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *peer,
                            const Strongroom__Progress *message);
 
 /* rollback.c */
@@ -73,7 +73,7 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
  * to the previous run, and report a rollback. */
 bool sr_core_rollback_owes_report(const struct sr_core *core, const struct sr_core_peer *peer);
 /* Records that @peer has stored @term, and has synced its log up to @index in that term. */
-void sr_core_rollback_note(struct sr_core_peer *peer, uint64_t term, uint64_t index);
+void sr_core_rollback_record(struct sr_core_peer *peer, uint64_t term, uint64_t index);
 /* Whether this node may vote for a candidate whose log ends at @last. */
 bool sr_core_rollback_may_elect(const struct sr_core *core, struct sr_log_position last);
 bool sr_core_rollback_may_stand(const struct sr_core *core);

@@ -37,7 +37,7 @@ static void step_into(struct sr_core *core, uint64_t term)
         core->peers[i].sent_last = 0;
         core->peers[i].hinted = false;
         core->peers[i].responded_ms = 0;
-        core->peers[i].told_commit = 0;
+        core->peers[i].notified_commit = 0;
         core->peers[i].awaited = 0;
         core->peers[i].lost = 0;
     }
@@ -53,7 +53,7 @@ static void step_out_of(struct sr_core *core)
         sr_core_catch_up_stop(&core->peers[i]);
     }
     sr_log(SR_LOG_INFO, "consensus", "this node leads no more", "term=%" PRIu64,
-           core->noticed_term);
+           core->observed_term);
 }
 
 void sr_core_leadership_notice(struct sr_core *core)
@@ -61,12 +61,12 @@ void sr_core_leadership_notice(struct sr_core *core)
     enum raft_state state = raft_state(&core->raft);
     uint64_t term = raft_current_term(&core->raft);
     uint64_t leader = leader_of(core);
-    if (state == core->state && term == core->noticed_term && leader == core->leader) {
+    if (state == core->state && term == core->observed_term && leader == core->leader) {
         return;
     }
     bool led = core->state == RAFT_LEADER;
     bool leads = state == RAFT_LEADER;
-    bool other_term = term != core->noticed_term;
+    bool other_term = term != core->observed_term;
     if (led && (!leads || other_term)) {
         step_out_of(core);
     }
@@ -88,7 +88,7 @@ void sr_core_leadership_notice(struct sr_core *core)
         }
     }
     core->state = state;
-    core->noticed_term = term;
+    core->observed_term = term;
     core->leader = leader;
 }
 

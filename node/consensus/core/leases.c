@@ -37,7 +37,7 @@ static void expire_lease(struct sr_core *core, const struct sr_lease *lease)
     Strongroom__LeaseExpiry expiry = STRONGROOM__LEASE_EXPIRY__INIT;
     expiry.id = lease->id;
     expiry.number = lease->number;
-    expiry.term = core->noticed_term;
+    expiry.term = core->observed_term;
     Strongroom__LeaseChange change = STRONGROOM__LEASE_CHANGE__INIT;
     change.change_case = STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE;
     change.expire = &expiry;

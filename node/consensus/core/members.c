@@ -207,7 +207,7 @@ void sr_core_members_turn(struct sr_core *core)
             peer->sent_last = 0;
             peer->hinted = false; /* it may come back with another log */
             peer->mistrusted = false;
-            peer->said_term = 0;
+            peer->reported_term = 0;
             sr_core_catch_up_stop(peer);
             sr_core_unsettled_link(core, peer->id);
             sr_core_reads_link_lost(core, peer->id);

@@ -173,7 +173,7 @@ struct sr_core_retention {
     uint64_t index; /* the log is kept from here on; 0: nothing is kept */
     uint64_t needs; /* the first entry that the follower lacked */
     uint64_t since_ms;
-    uint64_t said_ms;
+    uint64_t notified_ms;
 };
 
 /* The desired members, both configurations and the learned members may all differ. */
@@ -228,13 +228,13 @@ struct sr_core_peer {
     uint64_t accepted_term;
     uint64_t accepted_index;
     uint64_t accepted_ms;
-    bool has_noticed; /* its last AppendEntries brought a commit, and nothing else */
+    bool was_commit_only; /* its last AppendEntries brought a commit, and nothing else */
     /* On the leader. */
-    uint64_t told_commit; /* the commit index that it was last told */
+    uint64_t notified_commit; /* the commit index that it was last told */
     uint64_t awaited;     /* the last entry that its clients wait for */
-    uint64_t told_term;   /* of the last AppendEntries that it was sent */
+    uint64_t notified_term;   /* of the last AppendEntries that it was sent */
     bool mistrusted;    /* it contradicts an entry that is committed here: not heard as a leader */
-    uint64_t said_term; /* the term that it has for the entry in doubt; 0: no answer yet */
+    uint64_t reported_term; /* the term that it has for the entry in doubt; 0: no answer yet */
     uint64_t lost;      /* it acknowledged entries up to here and has lost some; 0: it has all */
     /* Entries under way: sent, and neither accepted nor refused yet. */
     uint64_t sent_term;
@@ -281,7 +281,7 @@ struct sr_core_progress {
     size_t count;
     bool known;
     uint64_t at_ms;
-    uint64_t told_ms;
+    uint64_t reported_ms;
     uint64_t elected_ms; /* when this node last began to lead */
 };
 
@@ -349,9 +349,9 @@ struct sr_core {
 
     /* Leadership as last noticed. */
     enum raft_state state;
-    uint64_t noticed_term;
+    uint64_t observed_term;
     uint64_t leader;
-    uint64_t leader_heard_ms; /* the last entries or heartbeat of this term */
+    uint64_t leader_contact_ms; /* the last entries or heartbeat of this term */
     uint64_t floor;
     uint64_t stands_until_ms; /* only a higher term has deposed it: election.c */
 

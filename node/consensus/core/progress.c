@@ -48,7 +48,7 @@ static void gather_members(struct sr_core *core)
     core->progress.known = true;
 }
 
-static void tell_all(struct sr_core *core)
+static void broadcast(struct sr_core *core)
 {
     Strongroom__MemberProgress members[SR_MEMBERS_MAX];
     Strongroom__MemberProgress *pointers[SR_MEMBERS_MAX];
@@ -92,13 +92,13 @@ static bool awaits_responses(struct sr_core *core)
     return false;
 }
 
-static bool has_news(struct sr_core *core)
+static bool has_changed(struct sr_core *core)
 {
     for (size_t i = 0; i < core->progress.count; i++) {
-        const struct sr_member_progress *told = &core->progress.members[i];
-        if (told->up != sr_core_is_responsive(core, told->id) ||
-            (told->caught_up ? sr_core_is_impaired(core, told->id)
-                             : sr_core_caught_up(core, told->id))) {
+        const struct sr_member_progress *reported = &core->progress.members[i];
+        if (reported->up != sr_core_is_responsive(core, reported->id) ||
+            (reported->caught_up ? sr_core_is_impaired(core, reported->id)
+                             : sr_core_caught_up(core, reported->id))) {
             return true;
         }
     }
@@ -107,16 +107,16 @@ static bool has_news(struct sr_core *core)
 
 void sr_core_progress_turn(struct sr_core *core)
 {
-    uint64_t age_ms = core->now_ms - core->progress.told_ms;
+    uint64_t age_ms = core->now_ms - core->progress.reported_ms;
     if (core->state == RAFT_LEADER && sr_core_leads(core) && age_ms >= PAUSE_MS_MIN &&
-        (age_ms >= PERIOD_MS || has_news(core)) && !awaits_responses(core)) {
-        core->progress.told_ms = core->now_ms;
+        (age_ms >= PERIOD_MS || has_changed(core)) && !awaits_responses(core)) {
+        core->progress.reported_ms = core->now_ms;
         gather_members(core);
-        tell_all(core);
+        broadcast(core);
     }
 }
 
-void sr_core_progress_told(struct sr_core *core, const struct sr_core_peer *peer,
+void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *peer,
                            const Strongroom__Progress *message)
 {
     struct sr_core_progress *progress = &core->progress;

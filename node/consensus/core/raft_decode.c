@@ -115,7 +115,7 @@ static uint64_t term_of(const Strongroom__Envelope *envelope)
 }
 
 /* Whether to ignore the message: it is from a peer that we mistrust, as a leader or a candidate. */
-static bool is_unheard(const struct sr_core_peer *peer, const Strongroom__Envelope *envelope)
+static bool is_ignored(const struct sr_core_peer *peer, const Strongroom__Envelope *envelope)
 {
     return peer->mistrusted &&
            (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES ||
@@ -131,7 +131,7 @@ void sr_core_decode(struct sr_core *core, struct sr_core_peer *peer, const struc
         sr_core_reject_message(core, peer, "a term that no elections have come to");
         return;
     }
-    if (is_unheard(peer, envelope)) {
+    if (is_ignored(peer, envelope)) {
         sr_count(&core->metrics->rejected_messages, 1);
         return;
     }

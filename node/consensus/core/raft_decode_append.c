@@ -195,9 +195,9 @@ void sr_core_decode_append(struct sr_core *core, struct sr_core_peer *peer,
         return;
     }
     peer->append_term = message->term;
-    peer->has_noticed = message->n_entries == 0 && message->leader_commit > core->raft.commit_index;
+    peer->was_commit_only = message->n_entries == 0 && message->leader_commit > core->raft.commit_index;
     if (message->term >= raft_current_term(&core->raft)) {
-        core->leader_heard_ms = core->now_ms;
+        core->leader_contact_ms = core->now_ms;
     }
     struct sr_reader reader = sr_reader_of(payload.data, payload.size);
     size_t from = forgotten(core, message);
@@ -261,7 +261,7 @@ void sr_core_decode_append_result(struct sr_core *core, struct sr_core_peer *pee
         }
         sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
         if (message->rejected == 0) {
-            sr_core_rollback_note(peer, term, message->last_log_index);
+            sr_core_rollback_record(peer, term, message->last_log_index);
         }
         notice_loss(core, peer, message);
     }

@@ -34,7 +34,7 @@ static uint64_t read_index(struct sr_core *core)
     return floor > commit ? floor : commit;
 }
 
-static void tell_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
+static void send_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t index)
 {
     sr_check(peer->read_in_flight);
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
@@ -156,7 +156,7 @@ static void finish_round(struct sr_core *core)
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->read_in_flight) {
-            tell_index(core, peer, core->reads.index);
+            send_index(core, peer, core->reads.index);
         }
         peer->is_spared = !peer->term_confirmed;
     }
@@ -170,7 +170,7 @@ static void respond_without_round(struct sr_core *core)
         if (peer->read_waiting && peer->read_term_waiting == raft_current_term(&core->raft) &&
             is_majority(core, peer)) {
             take_request(peer);
-            tell_index(core, peer, read_index(core));
+            send_index(core, peer, read_index(core));
         }
     }
 }

@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
 
-#define SAY_EVERY_MS 1000
+#define NOTIFY_INTERVAL_MS 1000
 
 static uint64_t bytes_max(const struct sr_core *core)
 {
@@ -31,7 +31,7 @@ static uint64_t bytes_max(const struct sr_core *core)
     return keep > UINT64_MAX / SR_RETENTION_FACTOR ? UINT64_MAX : keep * SR_RETENTION_FACTOR;
 }
 
-static void say(struct sr_core *core, struct sr_core_peer *peer)
+static void send_snapshot_needed(struct sr_core *core, struct sr_core_peer *peer)
 {
     Strongroom__ImageNeeded message = STRONGROOM__IMAGE_NEEDED__INIT;
     message.term = raft_current_term(&core->raft);
@@ -40,7 +40,7 @@ static void say(struct sr_core *core, struct sr_core_peer *peer)
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_NEEDED;
     envelope.image_needed = &message;
     sr_core_send(core, peer, &envelope, NULL, 0);
-    peer->retention.said_ms = core->now_ms;
+    peer->retention.notified_ms = core->now_ms;
 }
 
 void sr_core_retention_begin(struct sr_core *core, struct sr_core_peer *peer, uint64_t needs)
@@ -56,7 +56,7 @@ void sr_core_retention_begin(struct sr_core *core, struct sr_core_peer *peer, ui
                retention->index);
     }
     retention->needs = needs;
-    say(core, peer);
+    send_snapshot_needed(core, peer);
 }
 
 static void end_retention(struct sr_core_peer *peer)
@@ -99,8 +99,8 @@ static void tend(struct sr_core *core, struct sr_core_peer *peer)
         return;
     }
     if (peer->catch_up.state == SR_CATCH_UP_SNAPSHOT &&
-        core->now_ms - peer->retention.said_ms >= SAY_EVERY_MS) {
-        say(core, peer);
+        core->now_ms - peer->retention.notified_ms >= NOTIFY_INTERVAL_MS) {
+        send_snapshot_needed(core, peer);
     }
     give_up_if_too_much(core, peer);
 }

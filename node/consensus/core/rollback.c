@@ -50,7 +50,7 @@ bool sr_core_rollback_owes_report(const struct sr_core *core, const struct sr_co
     return sr_core_guarded(core, SR_GUARD_ROLLBACK) && peer->rollback.report_ms == 0;
 }
 
-void sr_core_rollback_note(struct sr_core_peer *peer, uint64_t term, uint64_t index)
+void sr_core_rollback_record(struct sr_core_peer *peer, uint64_t term, uint64_t index)
 {
     struct sr_log_position stored = {term, index};
     if (is_ahead(stored, peer->rollback.stored)) {
@@ -244,7 +244,7 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
         sender->report_ms = 0;
     }
     sender->is_rolled_back = report->rolled_back;
-    sr_core_rollback_note(peer, report->term, report->applied_index);
+    sr_core_rollback_record(peer, report->term, report->applied_index);
     if (report->your_round == core->rollback.round && !sender->has_reported) {
         sender->has_reported = true;
         take_report(core, peer, report);
@@ -316,8 +316,8 @@ static void advance_check(struct sr_core *core)
     }
     if (is_isolated(core)) {
         check->since_ms = core->now_ms; /* a timeout would give up safety and gain nothing */
-    } else if (core->leader_heard_ms > check->since_ms) {
-        check->since_ms = core->leader_heard_ms;
+    } else if (core->leader_contact_ms > check->since_ms) {
+        check->since_ms = core->leader_contact_ms;
     }
     if (!check->is_waiting && !is_ahead(check->floor, position_at(core, core->persisted))) {
         check->is_checking = false;

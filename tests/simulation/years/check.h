@@ -38,7 +38,7 @@ static inline void expect_time(struct years *years, const struct model *model, u
                                const struct sr_plan *plan, int64_t revision)
 {
     const struct moment *moments = model->moments;
-    if (moments[oldest_of(plan)->said->until_revision].time_ms <= years->wrong_ms) {
+    if (moments[oldest_of(plan)->body->until_revision].time_ms <= years->wrong_ms) {
         return;
     }
     bool has_later = moments[revision].time_ms > time_ms;
@@ -90,12 +90,12 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
         status = restore(&years->place, plan, ring, &restored, &err);
     }
     if (status != SR_OK) {
-        for (size_t i = 0; i < plan->note_count; i++) {
-            print_error("note: %s\n", plan->notes[i]);
+        for (size_t i = 0; i < plan->warning_count; i++) {
+            print_error("note: %s\n", plan->warnings[i]);
         }
         show(years);
         for (size_t i = 0; i < plan->incremental_count; i++) {
-            const Strongroom__Manifest *said = plan->incrementals[i]->said;
+            const Strongroom__Manifest *said = plan->incrementals[i]->body;
             print_error("changes %llu: %lld to %lld, begun %llu, newest %llu\n",
                         (unsigned long long)said->sequence, (long long)said->since_revision,
                         (long long)said->until_revision, (unsigned long long)said->begun_ms,

@@ -114,12 +114,12 @@ static inline int restore_archive(const struct memory_place *place,
                                   const struct sr_archive_keyring *ring, struct restored *to,
                                   struct sr_err *err)
 {
-    const struct memory_object *object = memory_get_object(place, manifest->said->object);
+    const struct memory_object *object = memory_get_object(place, manifest->body->object);
     struct sr_archive_keys keys = sr_archive_keys_of(ring);
     struct sr_archive_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
     if (object == NULL) {
-        return sr_err_set(err, SR_NOT_FOUND, "%s is gone", manifest->said->object);
+        return sr_err_set(err, SR_NOT_FOUND, "%s is gone", manifest->body->object);
     }
     struct from from = {.data = &object->data};
     struct sr_archive_source source = {.get = from_get, .arg = &from};
@@ -146,7 +146,7 @@ static inline int restore(const struct memory_place *place, const struct sr_plan
         ret->after = ret->revision;
         status = restore_archive(place, plan->steps[i], ring, ret, err);
         if (i == 0) {
-            ret->revision = plan->steps[0]->said->until_revision;
+            ret->revision = plan->steps[0]->body->until_revision;
         }
     }
     ret->revision = plan->until_revision != 0 ? plan->until_revision : ret->revision;

@@ -187,7 +187,7 @@ static void check_a_target_that_is_renamed_keeps_all_it_has(unsigned level)
     live(world, 5);
     struct sr_plan *plan = shipped_plan_ok(world, &(struct sr_restore_options){0});
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
-    int64_t oldest = plan->full[0]->said->until_revision;
+    int64_t oldest = plan->full[0]->body->until_revision;
     sr_plan_free(plan);
     for (int64_t revision = oldest; revision <= before; revision += 3) {
         struct sr_restore_options wish = {.revision = revision};

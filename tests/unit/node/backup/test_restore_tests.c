@@ -263,9 +263,9 @@ static void test_what_can_be_restored_is_good(void **state)
     assert_true(chain->last_sequence > 0);
     assert_int_equal(proof->changes_sequence, chain->last_sequence);
     assert_int_equal(proof->revision, sr_store_revision(drills->world->fixture.store));
-    assert_int_equal(proof->revision, last->said->until_revision);
-    assert_int_equal(proof->state_hash.len, last->said->state_hash.len);
-    assert_memory_equal(proof->state_hash.data, last->said->state_hash.data, proof->state_hash.len);
+    assert_int_equal(proof->revision, last->body->until_revision);
+    assert_int_equal(proof->state_hash.len, last->body->state_hash.len);
+    assert_memory_equal(proof->state_hash.data, last->body->state_hash.data, proof->state_hash.len);
     sr_manifest_free(last);
     world_record_free(record);
     strongroom__proof__free_unpacked(proof, NULL);

@@ -393,8 +393,8 @@ static inline size_t world_check_manifests(struct world *world, enum sr_archive_
                        &err);
             fixture_ok(sr_manifest_open((struct sr_bytes){data, size}, &expect, &list[count], &err),
                        &err);
-            fixture_ok(sr_target_head(target, list[count]->said->object, &object, &err), &err);
-            assert_int_equal(object.size, list[count]->said->size);
+            fixture_ok(sr_target_head(target, list[count]->body->object, &object, &err), &err);
+            assert_int_equal(object.size, list[count]->body->size);
             sr_free(data);
             count++;
         }

@@ -171,7 +171,7 @@ static void new_controller(unsigned feature_level)
                 .backup = offsite_it,
                 .compact = compact_it,
                 .sample = sample_it,
-                .tell_level = tell_level,
+                .set_feature_level = tell_level,
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,

@@ -170,8 +170,8 @@ static inline void shipped_refused(const struct world *world, const struct sr_re
 
 static inline bool shipped_has_note(const struct sr_plan *plan, const char *text)
 {
-    for (size_t i = 0; i < plan->note_count; i++) {
-        if (strstr(plan->notes[i], text) != NULL) {
+    for (size_t i = 0; i < plan->warning_count; i++) {
+        if (strstr(plan->warnings[i], text) != NULL) {
             return true;
         }
     }

@@ -368,7 +368,7 @@ static void test_the_time_of_a_snapshot_is_always_reached(void **state)
     shipped_remove(world, changes.names[changes.count - 3]);
     struct sr_plan *plan =
         shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
-    assert_int_equal(plan->revision, all->full[1]->said->until_revision);
+    assert_int_equal(plan->revision, all->full[1]->body->until_revision);
     sr_plan_free(plan);
     sr_plan_free(all);
     sr_free(changes.names);
@@ -391,7 +391,7 @@ static void test_its_time_is_reached_by_a_later_snapshot_too(void **state)
     struct sr_plan *all = shipped_plan_ok(world, &(struct sr_restore_options){0});
     struct sr_plan *plan =
         shipped_plan_ok(world, &(struct sr_restore_options){.time_ms = sr_plan_time(all->full[1])});
-    assert_int_equal(plan->revision, all->full[2]->said->until_revision);
+    assert_int_equal(plan->revision, all->full[2]->body->until_revision);
     sr_plan_free(plan);
     sr_plan_free(all);
     world_close(world);

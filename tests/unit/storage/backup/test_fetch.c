@@ -36,8 +36,8 @@ static int large_open(void **state)
     world_run(large->world, MINUTE, SECOND);
     large->plan = shipped_plan_ok(large->world, &anything);
     large->manifest = sr_plan_base(large->plan);
-    large->name = large->manifest->said->object;
-    large->size = large->manifest->said->size;
+    large->name = large->manifest->body->object;
+    large->size = large->manifest->body->size;
     assert_in_range(large->size, 2 * GROUP + 1, 3 * GROUP - 1);
     large->file = shipped_read(large->world, large->name);
     large->target = shipped_target(large->world);

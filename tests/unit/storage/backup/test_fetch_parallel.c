@@ -129,7 +129,7 @@ static void check_same_plan(const struct sr_plan *a, const struct sr_plan *b)
     assert_int_equal(a->full_count, b->full_count);
     assert_int_equal(a->incremental_count, b->incremental_count);
     assert_int_equal(a->step_count, b->step_count);
-    assert_int_equal(a->note_count, b->note_count);
+    assert_int_equal(a->warning_count, b->warning_count);
     assert_int_equal(a->bytes, b->bytes);
     assert_int_equal(a->revision, b->revision);
     assert_int_equal(a->reach_revision, b->reach_revision);
@@ -139,8 +139,8 @@ static void check_same_plan(const struct sr_plan *a, const struct sr_plan *b)
     check_manifests((const struct sr_manifest *const *)a->incrementals,
                     (const struct sr_manifest *const *)b->incrementals, a->incremental_count);
     check_manifests(a->steps, b->steps, a->step_count);
-    for (size_t i = 0; i < a->note_count; i++) {
-        assert_string_equal(a->notes[i], b->notes[i]);
+    for (size_t i = 0; i < a->warning_count; i++) {
+        assert_string_equal(a->warnings[i], b->warnings[i]);
     }
 }
 
@@ -172,7 +172,7 @@ static void test_the_same_plan(void **state)
     const struct sr_plan *all = far->all;
     assert_int_equal(check_same(far, &anything, ""), SR_OK);
     for (size_t i = 0; i < all->step_count; i += 9) {
-        struct sr_restore_options revision = {.revision = all->steps[i]->said->until_revision};
+        struct sr_restore_options revision = {.revision = all->steps[i]->body->until_revision};
         assert_int_equal(check_same(far, &revision, ""), SR_OK);
         struct sr_restore_options time = {.time_ms = sr_plan_time(all->steps[i])};
         assert_int_equal(check_same(far, &time, ""), SR_OK);
@@ -188,7 +188,7 @@ static void test_it_ends_where_the_bound_is(void **state)
 {
     struct far *far = *state;
     const struct sr_manifest *third = far->all->steps[3];
-    struct sr_restore_options revision = {.revision = third->said->until_revision};
+    struct sr_restore_options revision = {.revision = third->body->until_revision};
     struct sr_restore_options time = {.time_ms = sr_plan_time(third) - 1};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
@@ -251,8 +251,8 @@ static void test_what_is_damaged_is_left_out(void **state)
 {
     struct far *far = *state;
     struct sr_plan_without without[] = {
-        {SR_ARCHIVE_FULL, far->all->full[1]->said->sequence},
-        {SR_ARCHIVE_INCREMENTAL, far->all->steps[30]->said->sequence},
+        {SR_ARCHIVE_FULL, far->all->full[1]->body->sequence},
+        {SR_ARCHIVE_INCREMENTAL, far->all->steps[30]->body->sequence},
     };
     struct sr_restore_options salvage = {.salvage = true, .without = without, .without_count = 2};
     assert_int_equal(check_same(far, &salvage, ""), SR_OK);
@@ -346,7 +346,7 @@ static void check_there(struct far *far, const struct sr_fetch *fetch)
     for (size_t i = 0; i < far->all->step_count; i++) {
         char path[PATH_MAX];
         struct sr_err err = {0};
-        struct sr_buf there = shipped_read(far->world, far->all->steps[i]->said->object);
+        struct sr_buf there = shipped_read(far->world, far->all->steps[i]->body->object);
         uint8_t *here = sr_alloc(there.size + 1);
         fixture_ok(sr_fetch_path(fetch, far->all->steps[i], path, &err), &err);
         FILE *file = fopen(path, "re");
@@ -418,17 +418,17 @@ static void test_the_first_archive_that_is_damaged_is_told(void **state)
         size_t failed = 0;
         char dir[64];
         shipped_work(dir);
-        flip(far, far->all->steps[at[i]]->said->object);
+        flip(far, far->all->steps[at[i]]->body->object);
         lowest = at[i] < lowest ? at[i] : lowest;
         assert_int_equal(fetch_all(far, TARGETS_MAX, dir, &watched, &fetch, &failed, &err),
                          SR_CORRUPT);
         assert_int_equal(failed, lowest);
-        assert_non_null(strstr(err.text, far->all->steps[lowest]->said->object));
+        assert_non_null(strstr(err.text, far->all->steps[lowest]->body->object));
         assert_int_equal(strncmp(err.text, "edited: ", 8), 0);
         shipped_clear(dir);
     }
     for (size_t i = 0; i < 3; i++) {
-        flip(far, far->all->steps[at[i]]->said->object);
+        flip(far, far->all->steps[at[i]]->body->object);
     }
 }
 

@@ -197,7 +197,7 @@ static void what_is_signed_is_read_again(void **state)
     good(sr_manifest_open((struct sr_bytes){second.bytes.data, second.bytes.size}, &all, &manifest,
                           &err),
          &err);
-    const Strongroom__Manifest *said = manifest->said;
+    const Strongroom__Manifest *said = manifest->body;
     assert_memory_equal(manifest->sha256, second.sha256, 32);
     assert_memory_equal(manifest->public_key, world.secret->public_key, 32);
     assert_string_equal(said->object, "1234abcd00000001/snapshots/0000000007-70.sra");
@@ -233,10 +233,10 @@ static void what_others_signed_is_read(void **state)
     size_t size = fread(bytes, 1, sizeof(bytes), file);
     assert_int_equal(fclose(file), 0);
     good(sr_manifest_open((struct sr_bytes){bytes + 1, size - 1}, &expect, &manifest, &err), &err);
-    assert_string_equal(manifest->said->region, "eu");
-    assert_int_equal(manifest->said->previous->sequence, 3);
-    assert_int_equal(manifest->said->kept[0]->sequence, 1);
-    assert_int_equal(manifest->said->size, 9000000);
+    assert_string_equal(manifest->body->region, "eu");
+    assert_int_equal(manifest->body->previous->sequence, 3);
+    assert_int_equal(manifest->body->kept[0]->sequence, 1);
+    assert_int_equal(manifest->body->size, 9000000);
     sr_manifest_free(manifest);
 }
 
@@ -655,7 +655,7 @@ static void check_chain(struct shelf *shelf, const char *sequences, size_t missi
     for (size_t i = 0; i < chain.count; i++) {
         size_t used = strlen(text);
         (void)snprintf(text + used, sizeof(text) - used, "%s%d", i == 0 ? "" : " ",
-                       (int)shelf->list[i]->said->sequence);
+                       (int)shelf->list[i]->body->sequence);
     }
     assert_string_equal(text, sequences);
     assert_int_equal(chain.missing, missing);
@@ -668,7 +668,7 @@ static void changes_are_a_chain(void **state)
     fill_changes(&shelf, 1);
     shelf_open(&shelf, 0);
     check_chain(&shelf, "1 2 4 5 6", 0);
-    assert_int_equal(shelf.list[5]->said->sequence, 3); /* not on it, not lost */
+    assert_int_equal(shelf.list[5]->body->sequence, 3); /* not on it, not lost */
     shelf_put_back(&shelf);
     shelf_open(&shelf, 1u << 2);
     check_chain(&shelf, "1 2 4 5 6", 0);
@@ -793,7 +793,7 @@ static void full_archives_are_those_that_the_newest_names(void **state)
     fill_full(&shelf);
     shelf_open(&shelf, 1u << 1); /* 2 was pruned before */
     check_chain(&shelf, "1 3 5 6", 0);
-    assert_int_equal(shelf.list[4]->said->sequence, 4);
+    assert_int_equal(shelf.list[4]->body->sequence, 4);
     shelf_put_back(&shelf);
     shelf_open(&shelf, 1u << 1 | 1u << 2); /* 3 has gone since: said, nothing else depends on it */
     check_chain(&shelf, "1 5 6", 1);
@@ -847,7 +847,7 @@ static struct sr_manifest *heir_signs(const struct heir *heir, size_t who)
 {
     struct sr_manifest_draft draft;
     fill(&draft, 7, NULL);
-    sr_signers_tell(&draft, &heir->record, heir->secrets[who]->public_key);
+    sr_signers_fill(&draft, &heir->record, heir->secrets[who]->public_key);
     struct file file = signed_by(heir->secrets[who], &draft);
     struct sr_manifest *manifest = opened(&file);
     sr_buf_close(&file.bytes);
@@ -861,7 +861,7 @@ static void keys_follow_each_other(void **state)
     heir_open(&heir);
     for (size_t who = 0; who < KEYS; who++) {
         struct sr_manifest *manifest = heir_signs(&heir, who);
-        assert_int_equal(manifest->said->n_former_keys, who);
+        assert_int_equal(manifest->body->n_former_keys, who);
         for (size_t key = 0; key < KEYS; key++) {
             assert_int_equal(sr_signers_have(manifest, heir.secrets[key]->public_key), key < who);
         }

@@ -9,7 +9,7 @@ static const struct sr_restore_options anything = {0};
 
 static int64_t until_of(const struct sr_manifest *manifest)
 {
-    return manifest->said->until_revision;
+    return manifest->body->until_revision;
 }
 
 /* Each step begins where what is before it ended, or earlier, and leads further. */
@@ -17,14 +17,14 @@ static void check_steps(const struct sr_plan *plan)
 {
     uint64_t bytes = 0;
     assert_true(plan->step_count > 0);
-    assert_int_equal(plan->steps[0]->said->kind, SR_ARCHIVE_FULL);
+    assert_int_equal(plan->steps[0]->body->kind, SR_ARCHIVE_FULL);
     for (size_t i = 1; i < plan->step_count; i++) {
-        assert_int_equal(plan->steps[i]->said->kind, SR_ARCHIVE_INCREMENTAL);
-        assert_true(plan->steps[i]->said->since_revision <= until_of(plan->steps[i - 1]));
+        assert_int_equal(plan->steps[i]->body->kind, SR_ARCHIVE_INCREMENTAL);
+        assert_true(plan->steps[i]->body->since_revision <= until_of(plan->steps[i - 1]));
         assert_true(until_of(plan->steps[i]) > until_of(plan->steps[i - 1]));
     }
     for (size_t i = 0; i < plan->step_count; i++) {
-        bytes += plan->steps[i]->said->size;
+        bytes += plan->steps[i]->body->size;
     }
     assert_int_equal(plan->bytes, bytes);
 }
@@ -45,7 +45,7 @@ static void test_all_there_is(void **state)
     assert_int_equal(plan->revision, revision);
     assert_int_equal(plan->reach_revision, revision);
     assert_int_equal(plan->reach_ms, sr_plan_time(sr_plan_last(plan)));
-    assert_int_equal(plan->note_count, 0);
+    assert_int_equal(plan->warning_count, 0);
     assert_true(sr_is_fingerprint(plan->fingerprint));
     assert_false(sr_plan_stops_within(plan));
     sr_plan_free(plan);
@@ -117,7 +117,7 @@ static void test_one_snapshot_is_asked_for(void **state)
     (void)state;
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
     check_steps(plan);
-    assert_int_equal(plan->steps[0]->said->sequence, 1);
+    assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
     wish.sequence = 9;
@@ -209,15 +209,15 @@ static void test_a_forged_manifest(void **state)
     struct sr_buf file = {0};
     struct sr_err err = {0};
     (void)state;
-    fixture_ok(sr_manifest_sign(all->full[1]->said, seed, &file, sha256, &err), &err);
+    fixture_ok(sr_manifest_sign(all->full[1]->body, seed, &file, sha256, &err), &err);
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 1, name);
     shipped_write(world, name, file.data, file.size);
     shipped_refused(world, &anything, SR_REJECTED, "foreign: ");
     sr_buf_clear(&file);
-    fixture_ok(sr_manifest_sign(sr_plan_last(all)->said, seed, &file, sha256, &err), &err);
+    fixture_ok(sr_manifest_sign(sr_plan_last(all)->body, seed, &file, sha256, &err), &err);
     struct sr_buf good = {0};
     memset(seed, 7, sizeof(seed)); /* the cluster's own */
-    fixture_ok(sr_manifest_sign(all->full[1]->said, seed, &good, sha256, &err), &err);
+    fixture_ok(sr_manifest_sign(all->full[1]->body, seed, &good, sha256, &err), &err);
     shipped_write(world, name, good.data, good.size);
     sr_plan_free(shipped_plan_ok(world, &anything));
     shipped_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -1, name);
@@ -337,7 +337,7 @@ static void test_salvage_leaves_out_what_is_damaged(void **state)
     shipped_refused(world, &anything, SR_CORRUPT, "edited: ");
     struct sr_plan *plan = shipped_plan_ok(world, &salvage);
     check_steps(plan); /* from the first snapshot on, nothing is lost */
-    assert_int_equal(plan->steps[0]->said->sequence, 1);
+    assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     assert_true(shipped_has_note(plan, "left out: manifest"));
     sr_plan_free(plan);
@@ -350,21 +350,21 @@ static void test_salvage_goes_without_damaged_archives(void **state)
     struct world *world = backup_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     struct sr_plan_without without[] = {
-        {SR_ARCHIVE_FULL, all->full[1]->said->sequence},
-        {SR_ARCHIVE_INCREMENTAL, sr_plan_last(all)->said->sequence},
+        {SR_ARCHIVE_FULL, all->full[1]->body->sequence},
+        {SR_ARCHIVE_INCREMENTAL, sr_plan_last(all)->body->sequence},
     };
     struct sr_restore_options salvage = {.salvage = true, .without = without, .without_count = 1};
     (void)state;
     struct sr_plan *plan = shipped_plan_ok(world, &salvage);
     check_steps(plan);
-    assert_int_equal(plan->steps[0]->said->sequence, 1);
+    assert_int_equal(plan->steps[0]->body->sequence, 1);
     assert_int_equal(plan->revision, all->revision);
     assert_true(shipped_has_note(plan, "is damaged"));
     sr_plan_free(plan);
     salvage.without_count = 2;
     plan = shipped_plan_ok(world, &salvage);
     check_steps(plan);
-    assert_int_equal(plan->revision, sr_plan_last(all)->said->since_revision);
+    assert_int_equal(plan->revision, sr_plan_last(all)->body->since_revision);
     sr_plan_free(plan);
     salvage.salvage = false; /* nothing is left out unless it was asked for */
     plan = shipped_plan_ok(world, &salvage);
@@ -399,7 +399,7 @@ static void test_a_gap_that_a_snapshot_has_closed(void **state)
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
     check_steps(plan);
     assert_int_equal(plan->full_count, 2);
-    assert_int_equal(plan->note_count, 0);
+    assert_int_equal(plan->warning_count, 0);
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     int64_t second = until_of(plan->full[1]);
     assert_true(second > before + 50);
@@ -524,7 +524,7 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     const uint64_t last_ms = all->reach_ms;
     size_t middle = all->incremental_count / 2;
-    Strongroom__Manifest *again = all->incrementals[middle]->said;
+    Strongroom__Manifest *again = all->incrementals[middle]->body;
     const uint64_t from_ms = sr_plan_time(all->incrementals[middle]) + 1;
     uint8_t seed[SR_SIGNING_BYTES]; /* the cluster's own */
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
@@ -566,10 +566,10 @@ static void test_two_that_ship_to_one_place_are_told_apart(void **state)
     struct sr_buf file = {0};
     struct sr_err err = {0};
     (void)state;
-    oldest->said->sequence = 9;
+    oldest->body->sequence = 9;
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 9, until_of(oldest), SR_OBJECT_ARCHIVE, name);
-    oldest->said->object = name;
-    fixture_ok(sr_manifest_sign(oldest->said, seed, &file, sha256, &err), &err);
+    oldest->body->object = name;
+    fixture_ok(sr_manifest_sign(oldest->body, seed, &file, sha256, &err), &err);
     char theirs[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 9, until_of(oldest), SR_OBJECT_MANIFEST,
                    theirs);

@@ -123,12 +123,12 @@ static void the_parts_fit_together(void **state)
         fixture_ok(sr_manifest_check_info(manifest, &info, &err), &err);
     }
     sr_store_state_hash(fixture->store, hash, &revision, &index);
-    assert_int_equal(manifest->said->until_revision, revision);
-    assert_int_equal(manifest->said->index, index);
-    assert_int_equal(manifest->said->size, shipped.archive.size);
-    assert_int_equal(manifest->said->state_hash.len, 32);
+    assert_int_equal(manifest->body->until_revision, revision);
+    assert_int_equal(manifest->body->index, index);
+    assert_int_equal(manifest->body->size, shipped.archive.size);
+    assert_int_equal(manifest->body->state_hash.len, 32);
     assert_memory_equal(info.state_hash, hash, 32);
-    assert_memory_equal(manifest->said->state_hash.data, info.keyed_state, 32);
+    assert_memory_equal(manifest->body->state_hash.data, info.keyed_state, 32);
     /* Not by people with another one. */
     struct sr_recovery_private *other = NULL;
     fixture_ok(sr_recovery_draw(&other, &err), &err);
@@ -156,8 +156,8 @@ static void a_manifest_is_of_one_archive_only(void **state)
     struct sr_archive_keyring ring = {.recovery_private = other.recovery};
     fixture_ok(verify_with(&other, &ring, &info, &err), &err);
     /* Equal records give other hashes, so a manifest cannot confirm a guess. */
-    assert_memory_not_equal(info.keyed_content, manifest->said->content_hash.data, 32);
-    assert_memory_not_equal(info.keyed_state, manifest->said->state_hash.data, 32);
+    assert_memory_not_equal(info.keyed_content, manifest->body->content_hash.data, 32);
+    assert_memory_not_equal(info.keyed_state, manifest->body->state_hash.data, 32);
     assert_null(memmem(one.manifest.data, one.manifest.size, info.content, 32));
     assert_null(memmem(one.manifest.data, one.manifest.size, info.state_hash, 32));
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);

@@ -12,7 +12,7 @@ static const struct sr_restore_options anything = {0};
 
 static int64_t until_of(const struct sr_manifest *manifest)
 {
-    return manifest->said->until_revision;
+    return manifest->body->until_revision;
 }
 
 static void fingerprint_of(uint64_t removals, char out[SR_FINGERPRINT_CHARS + 1])
@@ -69,7 +69,7 @@ static void test_what_was_shipped_before_is_restored(void **state)
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 3); /* a new one came at once */
     assert_string_equal(plan->fingerprint, present);
-    assert_int_equal(plan->note_count, 0);
+    assert_int_equal(plan->warning_count, 0);
     sr_plan_free(plan);
     expect_all(world, NULL);
     expect_all(world, present);
@@ -109,7 +109,7 @@ static void test_what_has_an_earlier_name_of_the_target_is_restored(void **state
     world_reseal(world);
     ship_changes(world, 5);
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
-    assert_string_equal(plan->full[0]->said->target, "far");
+    assert_string_equal(plan->full[0]->body->target, "far");
     assert_int_equal(plan->foreign, 0);
     sr_plan_free(plan);
     expect_all(world, NULL);
@@ -127,9 +127,9 @@ static void test_many_removals_between_two_snapshots(void **state)
     ship_changes(world, 5);
     struct sr_restore_options wish = {.sequence = 1};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
-    assert_int_equal(plan->full[plan->full_count - 1]->said->n_former_keys, 41);
-    assert_int_equal(sr_plan_last(plan)->said->kind, SR_ARCHIVE_INCREMENTAL);
-    assert_int_equal(sr_plan_last(plan)->said->n_former_keys, SR_INCREMENTAL_RETIRED_KEYS_MAX);
+    assert_int_equal(plan->full[plan->full_count - 1]->body->n_former_keys, 41);
+    assert_int_equal(sr_plan_last(plan)->body->kind, SR_ARCHIVE_INCREMENTAL);
+    assert_int_equal(sr_plan_last(plan)->body->n_former_keys, SR_INCREMENTAL_RETIRED_KEYS_MAX);
     sr_plan_free(plan);
     expect_all(world, NULL);
     world_close(world);
@@ -222,7 +222,7 @@ static void test_a_later_snapshot_of_who_was_removed(void **state)
     struct world *world = renewed_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     (void)state;
-    forge(world, all->full[1]->said, 0, 99, all->revision + 1000);
+    forge(world, all->full[1]->body, 0, 99, all->revision + 1000);
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 3);
     assert_int_equal(plan->revision, all->revision);
@@ -245,7 +245,7 @@ static void test_a_snapshot_in_the_place_of_one_that_is_gone(void **state)
     shipped_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
     shipped_remove(world, name);
     struct sr_restore_options wish = {.revision = until_of(all->full[1]) - 1};
-    forge(world, all->full[0]->said, 0, all->full[0]->said->sequence, until_of(all->full[0]));
+    forge(world, all->full[0]->body, 0, all->full[0]->body->sequence, until_of(all->full[0]));
     shipped_refused(world, &wish, SR_NOT_FOUND, "is before the oldest snapshot");
     struct sr_plan *plan = shipped_plan_ok(world, &anything);
     assert_int_equal(plan->full_count, 2);
@@ -261,26 +261,26 @@ static void test_changes_of_who_was_removed(void **state)
     struct world *world = renewed_world();
     struct sr_restore_options wish = {.sequence = 1};
     struct sr_plan *all = shipped_plan_ok(world, &wish);
-    uint64_t last_sequence = sr_plan_last(all)->said->sequence;
+    uint64_t last_sequence = sr_plan_last(all)->body->sequence;
     (void)state;
     for (size_t i = 0; i < all->incremental_count; i++) {
         struct sr_manifest *one = all->incrementals[i];
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, one->said->sequence, until_of(one),
+        sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, one->body->sequence, until_of(one),
                        SR_OBJECT_MANIFEST, name);
         struct sr_buf good = shipped_read(world, name);
-        uint64_t versions = one->said->versions + 1; /* as forge says */
-        forge(world, one->said, 0, one->said->sequence, until_of(one));
-        for (int64_t revision = one->said->since_revision; revision <= until_of(one) + 1;
+        uint64_t versions = one->body->versions + 1; /* as forge says */
+        forge(world, one->body, 0, one->body->sequence, until_of(one));
+        for (int64_t revision = one->body->since_revision; revision <= until_of(one) + 1;
              revision++) {
             struct sr_restore_options up_to = {.revision = revision, .sequence = 1};
             struct sr_plan *plan = NULL;
             struct sr_err err = {0};
             (void)shipped_plan(world, &up_to, &plan, &err);
             for (size_t step = 0; step < plan->step_count; step++) {
-                const Strongroom__Manifest *said = plan->steps[step]->said;
+                const Strongroom__Manifest *said = plan->steps[step]->body;
                 assert_false(said->kind == SR_ARCHIVE_INCREMENTAL &&
-                             said->sequence == one->said->sequence && said->versions == versions);
+                             said->sequence == one->body->sequence && said->versions == versions);
             }
             sr_plan_free(plan);
         }
@@ -288,7 +288,7 @@ static void test_changes_of_who_was_removed(void **state)
         sr_buf_close(&good);
     }
     /* Behind the last, and beyond all. */
-    Strongroom__Manifest *later = all->incrementals[0]->said;
+    Strongroom__Manifest *later = all->incrementals[0]->body;
     later->since_revision = all->revision;
     forge(world, later, 0, last_sequence + 50, all->revision + 1000);
     expect_all(world, NULL);
@@ -306,16 +306,16 @@ static void test_the_same_changes_once_more(void **state)
     (void)state;
     for (size_t i = 1; i < all->incremental_count; i++) {
         struct sr_manifest *one = all->incrementals[i];
-        uint64_t sequence = one->said->sequence;
+        uint64_t sequence = one->body->sequence;
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        one->said->previous = NULL;
-        forge(world, one->said, 0, 1, until_of(one));
-        for (int64_t revision = one->said->since_revision + 1; revision <= until_of(one);
+        one->body->previous = NULL;
+        forge(world, one->body, 0, 1, until_of(one));
+        for (int64_t revision = one->body->since_revision + 1; revision <= until_of(one);
              revision++) {
             struct sr_restore_options up_to = {.revision = revision, .sequence = 1};
             struct sr_plan *plan = shipped_plan_ok(world, &up_to);
             assert_int_equal(plan->revision, revision);
-            assert_int_equal(sr_plan_last(plan)->said->sequence, sequence);
+            assert_int_equal(sr_plan_last(plan)->body->sequence, sequence);
             sr_plan_free(plan);
         }
         sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 1, until_of(one), SR_OBJECT_MANIFEST,
@@ -331,7 +331,7 @@ static void test_another_successor(void **state)
 {
     struct world *world = renewed_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
-    Strongroom__Manifest *said = all->full[2]->said;
+    Strongroom__Manifest *said = all->full[2]->body;
     uint8_t old[SR_BACKUP_SECRET_BYTES];
     uint8_t own[SR_BACKUP_SECRET_BYTES];
     uint8_t key[SR_SIGNING_BYTES];
@@ -375,7 +375,7 @@ static void test_what_was_shipped_before_is_verified(void **state)
     for (size_t slice = 1; slice < 12; slice++) {
         expect_verified(world, slice, 0);
     }
-    forge(world, all->full[1]->said, 0, 99, all->revision + 1000);
+    forge(world, all->full[1]->body, 0, 99, all->revision + 1000);
     expect_verified(world, 0, 1);
     sr_plan_free(all);
     world_close(world);

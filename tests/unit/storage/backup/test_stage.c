@@ -29,7 +29,7 @@ static void test_all_there_is(void **state)
     assert_int_equal(result.staged.revision, point.revision);
     assert_true(result.state_hash_is_verified);
     assert_memory_not_equal(result.staged.state_hash, result.keyed_state, 32);
-    assert_memory_equal(result.keyed_state, sr_plan_last(staging.plan)->said->state_hash.data, 32);
+    assert_memory_equal(result.keyed_state, sr_plan_last(staging.plan)->body->state_hash.data, 32);
     archive_check_same(&world->fixture, &staging.to, 2, point.revision);
     staging_close(&staging);
     world_close(world);
@@ -59,7 +59,7 @@ static void test_every_revision(void **state)
     struct world *world = backup_world();
     struct sr_plan *all = shipped_plan_ok(world, &anything);
     (void)state;
-    for (int64_t revision = all->full[0]->said->until_revision; revision <= all->revision;
+    for (int64_t revision = all->full[0]->body->until_revision; revision <= all->revision;
          revision++) {
         struct sr_restore_options wish = {.revision = revision};
         struct staging staging;

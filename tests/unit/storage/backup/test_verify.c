@@ -73,7 +73,7 @@ static void on_each(void *arg, const struct sr_manifest *manifest, const char *f
     struct far *far = arg;
     far->looked++;
     if (fault != NULL && far->bad < FAULTS_MAX) {
-        (void)snprintf(far->faults[far->bad++], SR_ERR_TEXT_MAX, "%s: %s", manifest->said->object,
+        (void)snprintf(far->faults[far->bad++], SR_ERR_TEXT_MAX, "%s: %s", manifest->body->object,
                        fault);
     }
     if (far->meanwhile != NULL) {
@@ -107,7 +107,7 @@ static void expect_good(struct far *far)
 {
     if (far->verified.faults > 0) {
         fail_msg("%llu faults: %s %s", (unsigned long long)far->verified.faults, far->faults[0],
-                 far->verified.plan->note_count > 0 ? far->verified.plan->notes[0] : "");
+                 far->verified.plan->warning_count > 0 ? far->verified.plan->warnings[0] : "");
     }
     assert_int_equal(far->verified.full_backups, far->snapshots);
     assert_int_equal(far->verified.incrementals, far->changes);
