@@ -37,7 +37,7 @@ static struct {
 } settings = {.level = SR_LOG_INFO, .format = SR_LOG_LOGFMT};
 
 struct queued {
-    struct sr_mail mail;
+    struct sr_msg msg;
     enum sr_log_level level;
     size_t size;
     char text[];
@@ -150,7 +150,7 @@ static void enqueue(enum sr_log_level level, const struct sr_log_line *line)
     queued->level = level;
     queued->size = line->used;
     memcpy(queued->text, line->text, line->used);
-    sr_mailbox_post_always(&queue, &queued->mail);
+    sr_mailbox_post_always(&queue, &queued->msg);
 }
 
 void sr_log_finish(void)
@@ -185,10 +185,10 @@ void sr_log(enum sr_log_level level, const char *part, const char *message, cons
 
 /* ---- The thread ---- */
 
-static void write_list(struct sr_mail *list)
+static void write_list(struct sr_msg *list)
 {
     while (list != NULL) {
-        struct queued *queued = sr_container(list, struct queued, mail);
+        struct queued *queued = sr_container(list, struct queued, msg);
         list = list->next;
         if (!write_line(queued->level, queued->text, queued->size, -1)) {
             atomic_fetch_add(&dropped, 1);

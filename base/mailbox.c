@@ -60,36 +60,36 @@ void sr_mailbox_close(struct sr_mailbox *box)
 }
 
 /* Push a chain whose @newest links down to @oldest. */
-static void push_chain(struct sr_mailbox *box, struct sr_mail *newest, struct sr_mail *oldest,
+static void push_chain(struct sr_mailbox *box, struct sr_msg *newest, struct sr_msg *oldest,
                        size_t count)
 {
     sr_check(newest != NULL && oldest != NULL);
     atomic_fetch_add_explicit(&box->count, count, memory_order_relaxed);
-    struct sr_mail *head = atomic_load_explicit(&box->head, memory_order_relaxed);
+    struct sr_msg *head = atomic_load_explicit(&box->head, memory_order_relaxed);
     do {
         oldest->next = head;
     } while (!atomic_compare_exchange_weak(&box->head, &head, newest));
 }
 
-bool sr_mailbox_post(struct sr_mailbox *box, struct sr_mail *mail)
+bool sr_mailbox_post(struct sr_mailbox *box, struct sr_msg *msg)
 {
     if (atomic_load_explicit(&box->count, memory_order_relaxed) >= box->count_max) {
         return false;
     }
-    sr_mailbox_post_always(box, mail);
+    sr_mailbox_post_always(box, msg);
     return true;
 }
 
-void sr_mailbox_post_always(struct sr_mailbox *box, struct sr_mail *mail)
+void sr_mailbox_post_always(struct sr_mailbox *box, struct sr_msg *msg)
 {
-    push_chain(box, mail, mail, 1);
+    push_chain(box, msg, msg, 1);
     wake_once(box);
 }
 
-void sr_mailbox_post_in_turn(struct sr_mailbox *box, struct sr_mail *mail)
+void sr_mailbox_post_in_turn(struct sr_mailbox *box, struct sr_msg *msg)
 {
     size_t at = 0;
-    push_chain(box, mail, mail, 1);
+    push_chain(box, msg, msg, 1);
     while (at < turn.count && turn.boxes[at] != box) {
         at++;
     }
@@ -128,12 +128,12 @@ void sr_mailbox_work_in_turns(bool does)
     turn.is_on = does;
 }
 
-static struct sr_mail *reverse(struct sr_mail *list, size_t *ret_count)
+static struct sr_msg *reverse(struct sr_msg *list, size_t *ret_count)
 {
-    struct sr_mail *reversed = NULL;
+    struct sr_msg *reversed = NULL;
     size_t count = 0;
     while (list != NULL) {
-        struct sr_mail *next = list->next;
+        struct sr_msg *next = list->next;
         list->next = reversed;
         reversed = list;
         list = next;
@@ -143,22 +143,22 @@ static struct sr_mail *reverse(struct sr_mail *list, size_t *ret_count)
     return reversed;
 }
 
-void sr_mailbox_post_list(struct sr_mailbox *box, struct sr_mail *oldest)
+void sr_mailbox_post_list(struct sr_mailbox *box, struct sr_msg *oldest)
 {
     if (oldest == NULL) {
         return;
     }
     size_t count = 0;
-    struct sr_mail *newest = reverse(oldest, &count);
+    struct sr_msg *newest = reverse(oldest, &count);
     push_chain(box, newest, oldest, count);
     wake_once(box);
 }
 
-struct sr_mail *sr_mailbox_take(struct sr_mailbox *box)
+struct sr_msg *sr_mailbox_take(struct sr_mailbox *box)
 {
     size_t count = 0;
     atomic_store(&box->is_woken, false); /* first: mail that comes too late wakes again */
-    struct sr_mail *oldest = reverse(atomic_exchange(&box->head, NULL), &count);
+    struct sr_msg *oldest = reverse(atomic_exchange(&box->head, NULL), &count);
     atomic_fetch_sub_explicit(&box->count, count, memory_order_relaxed);
     return oldest;
 }

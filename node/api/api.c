@@ -248,7 +248,7 @@ struct sr_rpc_handler sr_service_handler(struct sr_service *service)
                                    .on_drain = on_drain,
                                    .on_cancel = on_cancel,
                                    .on_page = on_page,
-                                   .on_mail = service_on_mail,
+                                   .on_msg = api_on_msg,
                                    .on_kick = on_kick,
                                    .on_tick = service_on_tick,
                                    .arg = service};

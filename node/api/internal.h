@@ -252,8 +252,8 @@ void service_health_watch(struct sr_service *service, struct sr_call *call,
 void service_watch(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
 void service_watches_init(struct sr_service *service);
 void service_watches_close(struct sr_service *service);
-/* @mail may be that of the bell, which says that there is something new. */
-bool service_watches_mail(struct sr_service *service, const struct sr_mail *mail);
+/* @msg may be that of the bell, which says that there is something new. */
+bool api_watches_on_msg(struct sr_service *service, const struct sr_msg *msg);
 /* Let those go on whose clients take messages again. */
 void service_watches_unblock(struct sr_service *service);
 /* Deliver events for one turn, and ask for another one if there are more. */
@@ -355,7 +355,7 @@ bool service_store_failed(struct sr_service *service);
 
 /* turn.c */
 /* Take the mail in @list, and go on with the calls that waited for it. @arg: the service. */
-void service_on_mail(void *arg, struct sr_mail *list);
+void api_on_msg(void *arg, struct sr_msg *list);
 /* Do what is due at @now_ns. @arg: the service. */
 void service_on_tick(void *arg, uint64_t now_ns);
 

@@ -183,7 +183,7 @@ static struct sr_result *copy_result(struct sr_result *result)
 {
     struct sr_result *copy = sr_zalloc(sizeof(*copy));
     *copy = *result;
-    copy->mail.next = NULL;
+    copy->msg.next = NULL;
     result->body = (struct sr_buf){0};
     return copy;
 }

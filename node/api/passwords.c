@@ -135,7 +135,7 @@ static void run_job(const struct sr_passwords *passwords, const struct job *job)
         hash_password(job->password, job->password_size, job->call.salt, hash);
         sr_buf_append(&result->body, hash, strlen(hash) + 1);
     }
-    sr_mailbox_post_always(mailbox, &result->mail);
+    sr_mailbox_post_always(mailbox, &result->msg);
 }
 
 static struct job *next_job(struct sr_passwords *passwords)

@@ -122,7 +122,7 @@ struct sr_service {
     const struct sr_service_context *context;
     uint64_t origin;
     struct sr_mailbox *mailbox;
-    struct sr_mail go_on; /* posted to ourselves when there is more to read in a later turn */
+    struct sr_msg go_on; /* posted to ourselves when there is more to read in a later turn */
     bool go_on_posted;
     bool failure_logged;
     unsigned tries;        /* how often the call that runs now has run before */

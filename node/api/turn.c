@@ -34,20 +34,20 @@ static void handle_result(struct sr_service *service, struct sr_result *result)
     }
 }
 
-void service_on_mail(void *arg, struct sr_mail *list)
+void api_on_msg(void *arg, struct sr_msg *list)
 {
     struct sr_service *service = arg;
     while (list != NULL) {
-        struct sr_mail *mail = list;
+        struct sr_msg *msg = list;
         list = list->next;
-        if (mail == &service->go_on) {
+        if (msg == &service->go_on) {
             service->go_on_posted = false;
             continue;
         }
-        if (service_watches_mail(service, mail)) {
+        if (api_watches_on_msg(service, msg)) {
             continue;
         }
-        struct sr_result *result = sr_container(mail, struct sr_result, mail);
+        struct sr_result *result = sr_container(msg, struct sr_result, msg);
         handle_result(service, result);
         sr_result_free(result);
     }

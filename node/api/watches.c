@@ -39,10 +39,10 @@ void service_watches_close(struct sr_service *service)
     sr_free(watches);
 }
 
-bool service_watches_mail(struct sr_service *service, const struct sr_mail *mail)
+bool api_watches_on_msg(struct sr_service *service, const struct sr_msg *msg)
 {
     struct service_watches *watches = service->watches;
-    if (mail != &watches->bell.mail) {
+    if (msg != &watches->bell.msg) {
         return false;
     }
     watches->bell_is_out = false;

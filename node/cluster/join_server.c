@@ -110,9 +110,9 @@ static struct sr_proposal *make_claim(struct claimer *claimer, uint64_t epoch,
 static bool take_result(struct claimer *claimer, enum sr_api_error *ret)
 {
     bool found = false;
-    struct sr_mail *list = sr_mailbox_take(&claimer->mailbox);
+    struct sr_msg *list = sr_mailbox_take(&claimer->mailbox);
     while (list != NULL) {
-        struct sr_result *result = sr_container(list, struct sr_result, mail);
+        struct sr_result *result = sr_container(list, struct sr_result, msg);
         list = list->next;
         if (result->sequence == claimer->sequence) {
             *ret = result->error;

@@ -16,7 +16,7 @@
 #include "proto/api_error.h"
 
 struct sr_result {
-    struct sr_mail mail;
+    struct sr_msg msg;
     uint64_t sequence;
     enum sr_api_error error;
     int64_t revision; /* commands: for the header */

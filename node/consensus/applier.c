@@ -25,7 +25,7 @@
 #define EXPECTED_BYTES_MAX ((size_t)256 * 1024)
 
 struct entry {
-    struct sr_mail mail;
+    struct sr_msg msg;
     uint64_t index;
     uint64_t term;
     enum sr_entry_type type;
@@ -35,8 +35,8 @@ struct entry {
 
 /* The answers of one log entry for one mailbox. They are posted together, with one wake-up. */
 struct outbox {
-    struct sr_mail *oldest;
-    struct sr_mail *newest;
+    struct sr_msg *oldest;
+    struct sr_msg *newest;
 };
 
 struct sr_applier {
@@ -103,18 +103,18 @@ static void deliver(void *arg, struct sr_outcome *outcome)
 
     struct outbox *outbox = &applier->outboxes[slot];
     if (outbox->newest == NULL) {
-        outbox->oldest = &result->mail;
+        outbox->oldest = &result->msg;
     } else {
-        outbox->newest->next = &result->mail;
+        outbox->newest->next = &result->msg;
     }
-    outbox->newest = &result->mail;
+    outbox->newest = &result->msg;
 }
 
 static void post_results(struct sr_applier *applier)
 {
     const struct sr_origins *origins = applier->options.origins;
     for (size_t i = 0; i < origins->count; i++) {
-        struct sr_mail *oldest = applier->outboxes[i].oldest;
+        struct sr_msg *oldest = applier->outboxes[i].oldest;
         applier->outboxes[i] = (struct outbox){0};
         sr_mailbox_post_list(origins->entries[i].mailbox, oldest);
     }
@@ -148,10 +148,10 @@ static int apply_entry(struct sr_applier *applier, const struct entry *entry, st
 }
 
 /* Apply @list in order. After a failure, entries are only freed: the node is stopping. */
-static void apply_list(struct sr_applier *applier, struct sr_mail *list)
+static void apply_list(struct sr_applier *applier, struct sr_msg *list)
 {
     while (list != NULL) {
-        struct entry *entry = sr_container(list, struct entry, mail);
+        struct entry *entry = sr_container(list, struct entry, msg);
         list = list->next;
         if (!atomic_load(&applier->failed)) {
             struct sr_err err;
@@ -173,10 +173,10 @@ static void apply_list(struct sr_applier *applier, struct sr_mail *list)
 static bool look_ahead(struct sr_applier *applier)
 {
     struct sr_store *store = applier->options.store;
-    struct sr_mail *list = sr_mailbox_take(&applier->expected);
+    struct sr_msg *list = sr_mailbox_take(&applier->expected);
     bool any = list != NULL;
     while (list != NULL) {
-        struct entry *entry = sr_container(list, struct entry, mail);
+        struct entry *entry = sr_container(list, struct entry, msg);
         list = list->next;
         if (sr_mailbox_count(&applier->entries) == 0 &&
             entry->index > sr_store_applied_index(store)) {
@@ -195,7 +195,7 @@ static void *storage_main(void *arg)
     for (;;) {
         /* Read before taking: what was posted before the stop is applied. */
         bool stopping = atomic_load(&applier->stop_storage);
-        struct sr_mail *list = sr_mailbox_take(&applier->entries);
+        struct sr_msg *list = sr_mailbox_take(&applier->entries);
         if (list != NULL) {
             apply_list(applier, list);
             if (!atomic_load(&applier->failed)) {
@@ -326,7 +326,7 @@ void sr_applier_expect(struct sr_applier *applier, uint64_t index, const uint8_t
 {
     if (size <= EXPECTED_BYTES_MAX && sr_mailbox_count(&applier->expected) < EXPECTED_MAX &&
         sr_store_wants_look_ahead(applier->options.store)) {
-        sr_mailbox_post_in_turn(&applier->expected, &entry_new(index, data, size)->mail);
+        sr_mailbox_post_in_turn(&applier->expected, &entry_new(index, data, size)->msg);
     }
 }
 
@@ -338,7 +338,7 @@ void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
     entry->type = type;
     atomic_fetch_add(&applier->backlog_entries, 1);
     atomic_fetch_add(&applier->backlog_bytes, size);
-    sr_mailbox_post_in_turn(&applier->entries, &entry->mail);
+    sr_mailbox_post_in_turn(&applier->entries, &entry->msg);
 }
 
 void sr_applier_flush(struct sr_applier *applier, uint64_t index)

@@ -171,22 +171,22 @@ static void start_threads(struct sr_consensus *consensus)
 static void fail_remaining(struct sr_consensus *consensus)
 {
     const struct sr_core_env env = sr_consensus_env(consensus);
-    struct sr_mail *list = sr_mailbox_take(&consensus->proposals);
+    struct sr_msg *list = sr_mailbox_take(&consensus->proposals);
     while (list != NULL) {
-        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, mail);
+        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, msg);
         list = list->next;
         env.post_result(consensus, proposal->origin, proposal->sequence, SR_API_STOPPED, 0);
         env.proposal_done(consensus, proposal);
     }
     list = sr_mailbox_take(&consensus->reads);
     while (list != NULL) {
-        struct sr_read *read = sr_container(list, struct sr_read, mail);
+        struct sr_read *read = sr_container(list, struct sr_read, msg);
         list = list->next;
         env.read_done(consensus, read, SR_API_STOPPED);
     }
     list = sr_mailbox_take(&consensus->tasks_done);
     while (list != NULL) {
-        struct sr_core_task *task = sr_container(list, struct sr_core_task, mail);
+        struct sr_core_task *task = sr_container(list, struct sr_core_task, msg);
         list = list->next;
         sr_core_task_free(task);
     }
@@ -325,7 +325,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
         return false;
     }
     sr_gauge_add(&consensus->metrics.proposals_waiting, 1);
-    sr_mailbox_post_in_turn(&consensus->proposals, &proposal->mail);
+    sr_mailbox_post_in_turn(&consensus->proposals, &proposal->msg);
     return true;
 }
 
@@ -340,7 +340,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
         atomic_fetch_sub(&consensus->reads_waiting, 1);
         return false;
     }
-    sr_mailbox_post_in_turn(&consensus->reads, &read->mail);
+    sr_mailbox_post_in_turn(&consensus->reads, &read->msg);
     return true;
 }
 

@@ -12,37 +12,37 @@
 
 static void take_proposals(struct sr_consensus *consensus)
 {
-    struct sr_mail *list = sr_mailbox_take(&consensus->proposals);
+    struct sr_msg *list = sr_mailbox_take(&consensus->proposals);
     while (list != NULL) {
-        struct sr_mail *mail = list;
-        list = mail->next;
-        sr_core_propose(consensus->core, sr_container(mail, struct sr_proposal, mail));
+        struct sr_msg *msg = list;
+        list = msg->next;
+        sr_core_propose(consensus->core, sr_container(msg, struct sr_proposal, msg));
     }
 }
 
 static void take_reads(struct sr_consensus *consensus)
 {
-    struct sr_mail *list = sr_mailbox_take(&consensus->reads);
+    struct sr_msg *list = sr_mailbox_take(&consensus->reads);
     while (list != NULL) {
-        struct sr_mail *mail = list;
-        list = mail->next;
-        sr_core_read(consensus->core, sr_container(mail, struct sr_read, mail));
+        struct sr_msg *msg = list;
+        list = msg->next;
+        sr_core_read(consensus->core, sr_container(msg, struct sr_read, msg));
     }
 }
 
 static void take_done(struct sr_consensus *consensus)
 {
-    struct sr_mail *list = sr_mailbox_take(&consensus->ops_done);
+    struct sr_msg *list = sr_mailbox_take(&consensus->ops_done);
     while (list != NULL) {
-        struct sr_mail *mail = list;
-        list = mail->next;
-        sr_core_op_done(consensus->core, sr_container(mail, struct sr_core_op, mail));
+        struct sr_msg *msg = list;
+        list = msg->next;
+        sr_core_op_done(consensus->core, sr_container(msg, struct sr_core_op, msg));
     }
     list = sr_mailbox_take(&consensus->tasks_done);
     while (list != NULL) {
-        struct sr_mail *mail = list;
-        list = mail->next;
-        sr_core_task_done(consensus->core, sr_container(mail, struct sr_core_task, mail));
+        struct sr_msg *msg = list;
+        list = msg->next;
+        sr_core_task_done(consensus->core, sr_container(msg, struct sr_core_task, msg));
     }
 }
 

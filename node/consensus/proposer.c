@@ -29,10 +29,10 @@ struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
     return proposer;
 }
 
-static void free_mail(struct sr_mail *list)
+static void free_results(struct sr_msg *list)
 {
     while (list != NULL) {
-        struct sr_result *result = sr_container(list, struct sr_result, mail);
+        struct sr_result *result = sr_container(list, struct sr_result, msg);
         list = list->next;
         sr_result_free(result);
     }
@@ -43,7 +43,7 @@ void sr_proposer_free(struct sr_proposer *proposer)
     if (proposer == NULL) {
         return;
     }
-    free_mail(sr_mailbox_take(&proposer->mailbox));
+    free_results(sr_mailbox_take(&proposer->mailbox));
     sr_mailbox_close(&proposer->mailbox);
     pthread_mutex_destroy(&proposer->turn);
     sr_free(proposer);
@@ -94,16 +94,16 @@ static struct sr_proposal *make(const struct sr_proposer *proposer, Strongroom__
 /* The outcome, if it has come. Outcomes of earlier changes are dropped. */
 static bool take_result(struct sr_proposer *proposer, enum sr_api_error *ret_error)
 {
-    struct sr_mail *list = sr_mailbox_take(&proposer->mailbox);
+    struct sr_msg *list = sr_mailbox_take(&proposer->mailbox);
     bool found = false;
-    for (struct sr_mail *mail = list; mail != NULL; mail = mail->next) {
-        const struct sr_result *result = sr_container(mail, struct sr_result, mail);
+    for (struct sr_msg *msg = list; msg != NULL; msg = msg->next) {
+        const struct sr_result *result = sr_container(msg, struct sr_result, msg);
         if (result->sequence == proposer->sequence) {
             *ret_error = result->error;
             found = true;
         }
     }
-    free_mail(list);
+    free_results(list);
     return found;
 }
 

@@ -57,12 +57,12 @@ static void queue_op(struct sr_raftlog *log, const struct sr_core_op *op)
 }
 
 /* Write and sync one group. If the disk is full, wait: everything stays queued in the log. */
-static void write_group(struct sr_writer *writer, struct sr_mail *list)
+static void write_group(struct sr_writer *writer, struct sr_msg *list)
 {
     struct sr_err err;
     bool full = false;
-    for (struct sr_mail *mail = list; mail != NULL; mail = mail->next) {
-        queue_op(writer->options.log, sr_container(mail, struct sr_core_op, mail));
+    for (struct sr_msg *msg = list; msg != NULL; msg = msg->next) {
+        queue_op(writer->options.log, sr_container(msg, struct sr_core_op, msg));
     }
     int status = sr_raftlog_sync(writer->options.log, &err);
     while (status == SR_NO_SPACE && !idle(writer)) {
@@ -90,7 +90,7 @@ static void *writer_main(void *arg)
 {
     struct sr_writer *writer = arg;
     while (!atomic_load(&writer->stop)) {
-        struct sr_mail *list = sr_mailbox_take(&writer->ops);
+        struct sr_msg *list = sr_mailbox_take(&writer->ops);
         if (list == NULL) {
             sr_mailbox_wait(&writer->ops, -1);
         } else if (!idle(writer)) {
@@ -107,17 +107,17 @@ static void *writer_main(void *arg)
 
 /* ---- the worker ---- */
 
-static void do_tasks(struct sr_writer *writer, struct sr_mail *list)
+static void do_tasks(struct sr_writer *writer, struct sr_msg *list)
 {
     while (list != NULL) {
-        struct sr_core_task *task = sr_container(list, struct sr_core_task, mail);
+        struct sr_core_task *task = sr_container(list, struct sr_core_task, msg);
         list = list->next;
         if (idle(writer)) {
             sr_core_task_free(task);
             continue;
         }
         sr_core_task_run(task, writer->options.log);
-        sr_mailbox_post_always(writer->options.tasks_done, &task->mail);
+        sr_mailbox_post_always(writer->options.tasks_done, &task->msg);
     }
 }
 
@@ -135,7 +135,7 @@ static void *worker_main(void *arg)
 {
     struct sr_writer *writer = arg;
     while (!atomic_load(&writer->stop)) {
-        struct sr_mail *list = sr_mailbox_take(&writer->tasks);
+        struct sr_msg *list = sr_mailbox_take(&writer->tasks);
         bool preparing = atomic_load(&writer->prepare) && !idle(writer);
         do_tasks(writer, list);
         if (preparing) {
@@ -184,7 +184,7 @@ void sr_writer_stop(struct sr_writer *writer)
 
 void sr_writer_op(struct sr_writer *writer, struct sr_core_op *op)
 {
-    sr_mailbox_post_in_turn(&writer->ops, &op->mail);
+    sr_mailbox_post_in_turn(&writer->ops, &op->msg);
 }
 
 void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task)
@@ -192,5 +192,5 @@ void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task)
     if (task->kind == SR_CORE_FETCH) {
         sr_raftlog_hurry(writer->options.log, true); /* a follower waits */
     }
-    sr_mailbox_post_always(&writer->tasks, &task->mail);
+    sr_mailbox_post_always(&writer->tasks, &task->msg);
 }

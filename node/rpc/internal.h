@@ -251,7 +251,7 @@ void rpc_deadlines_close(struct rpc_deadlines *deadlines);
 enum rpc_control_kind { RPC_CONTROL_ACCEPT, RPC_CONTROL_DRAIN, RPC_CONTROL_STOP };
 
 struct rpc_control {
-    struct sr_mail mail;
+    struct sr_msg msg;
     enum rpc_control_kind kind;
     uv_os_sock_t fd; /* only ACCEPT has it; that kind is allocated, the others are in the loop */
     uint16_t host;   /* the same: see sr_host_slot */
@@ -262,7 +262,7 @@ struct rpc_loop {
     struct sr_rpc_handler handler;
     pthread_t thread;
     uv_loop_t uv;
-    struct sr_wake mail_wake;
+    struct sr_wake mailbox_wake;
     uv_async_t control_async;
     uv_prepare_t prepare;
     uv_check_t check;

@@ -30,12 +30,12 @@ static void wake_loop(void *arg)
     uv_async_send(arg);
 }
 
-static void on_mail(void *arg)
+static void on_msg(void *arg)
 {
     struct rpc_loop *loop = arg;
-    struct sr_mail *list = sr_mailbox_take(&loop->mailbox);
+    struct sr_msg *list = sr_mailbox_take(&loop->mailbox);
     if (list != NULL) {
-        loop->handler.on_mail(loop->handler.arg, list);
+        loop->handler.on_msg(loop->handler.arg, list);
     }
     if (loop->handler.on_kick != NULL) {
         loop->handler.on_kick(loop->handler.arg);
@@ -85,10 +85,10 @@ static void stop_loop(struct rpc_loop *loop)
 static void on_control(uv_async_t *async)
 {
     struct rpc_loop *loop = async->data;
-    struct sr_mail *mail = sr_mailbox_take(&loop->control);
-    while (mail != NULL) {
-        struct rpc_control *message = sr_container(mail, struct rpc_control, mail);
-        mail = mail->next;
+    struct sr_msg *msg = sr_mailbox_take(&loop->control);
+    while (msg != NULL) {
+        struct rpc_control *message = sr_container(msg, struct rpc_control, msg);
+        msg = msg->next;
         switch (message->kind) {
         case RPC_CONTROL_ACCEPT:
             accept_connection(loop, message->fd, message->host);
@@ -106,7 +106,7 @@ static void on_control(uv_async_t *async)
 
 void rpc_loop_post(struct rpc_loop *loop, struct rpc_control *message)
 {
-    sr_mailbox_post_always(&loop->control, &message->mail);
+    sr_mailbox_post_always(&loop->control, &message->msg);
 }
 
 void rpc_loop_connection_gone(struct rpc_loop *loop)
@@ -131,7 +131,7 @@ void rpc_loop_flush(struct rpc_loop *loop)
         rpc_connection_flush(connection);
     }
     if (loop->dirty != NULL) {
-        sr_wake_send(&loop->mail_wake); /* there is more to send: begin another turn at once */
+        sr_wake_send(&loop->mailbox_wake); /* there is more to send: begin another turn at once */
     }
 }
 
@@ -268,7 +268,7 @@ int rpc_loop_init(struct rpc_loop *loop, struct sr_rpc *rpc, struct sr_err *err)
     if (failure != 0) {
         return sr_err_set(err, SR_NETWORK, "event loop: %s", uv_strerror(failure));
     }
-    if (!sr_wake_open(&loop->mail_wake, &loop->uv, on_mail, loop)) {
+    if (!sr_wake_open(&loop->mailbox_wake, &loop->uv, on_msg, loop)) {
         sr_check(uv_loop_close(&loop->uv) == 0);
         return sr_err_set(err, SR_NETWORK, "event loop: too few file descriptors");
     }
@@ -282,7 +282,7 @@ int rpc_loop_init(struct rpc_loop *loop, struct sr_rpc *rpc, struct sr_err *err)
     loop->check.data = loop;
     loop->tick.data = loop;
     loop->deadline_timer.data = loop;
-    sr_mailbox_init(&loop->mailbox, MAILBOX_COUNT_MAX, sr_wake_send, &loop->mail_wake);
+    sr_mailbox_init(&loop->mailbox, MAILBOX_COUNT_MAX, sr_wake_send, &loop->mailbox_wake);
     sr_mailbox_init(&loop->control, CONTROL_COUNT_MAX, wake_loop, &loop->control_async);
     return SR_OK;
 }
@@ -297,7 +297,7 @@ void rpc_loop_run(struct rpc_loop *loop)
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     sr_pulse_end();
     sr_mailbox_work_in_turns(false);
-    on_mail(loop);
+    on_msg(loop);
 }
 
 static void close_handle(uv_handle_t *handle, void *arg)
@@ -311,17 +311,17 @@ static void close_handle(uv_handle_t *handle, void *arg)
 void rpc_loop_close(struct rpc_loop *loop)
 {
     sr_check(loop->connection_count == 0 && loop->open_calls == 0);
-    struct sr_mail *mail = sr_mailbox_take(&loop->control);
-    while (mail != NULL) {
-        struct rpc_control *message = sr_container(mail, struct rpc_control, mail);
-        mail = mail->next;
+    struct sr_msg *msg = sr_mailbox_take(&loop->control);
+    while (msg != NULL) {
+        struct rpc_control *message = sr_container(msg, struct rpc_control, msg);
+        msg = msg->next;
         if (message->kind == RPC_CONTROL_ACCEPT) {
             close(message->fd);
             sr_free(message);
         }
     }
-    on_mail(loop); /* the calls are gone, but their mail has to be freed */
-    sr_wake_close(&loop->mail_wake);
+    on_msg(loop); /* the calls are gone, but their mail has to be freed */
+    sr_wake_close(&loop->mailbox_wake);
     uv_walk(&loop->uv, close_handle, NULL);
     uv_run(&loop->uv, UV_RUN_DEFAULT);
     sr_check(uv_loop_close(&loop->uv) == 0);

@@ -56,8 +56,8 @@ struct sr_rpc_handler {
      * no pages. */
     bool (*on_page)(void *arg, struct sr_rpc_page *page);
     /* Mail in this loop's mailbox. */
-    void (*on_mail)(void *arg, struct sr_mail *list);
-    /* Somebody has woken the loop with sr_mailbox_kick on its mailbox, or with mail, which on_mail
+    void (*on_msg)(void *arg, struct sr_msg *list);
+    /* Somebody has woken the loop with sr_mailbox_kick on its mailbox, or with mail, which on_msg
      * has had before. It also comes for no reason. May be NULL. */
     void (*on_kick)(void *arg);
     /* About 10 times a second, for timeouts of the service's own. */
@@ -81,7 +81,7 @@ struct sr_rpc_options {
 int sr_rpc_open(const struct sr_rpc_options *options, struct sr_rpc **ret, struct sr_err *err);
 /* Where it listens; tells what port 0 became. */
 unsigned sr_rpc_port(const struct sr_rpc *rpc);
-/* The mailbox of loop @i. What is posted there comes to handler.on_mail, on that loop. Valid until
+/* The mailbox of loop @i. What is posted there comes to handler.on_msg, on that loop. Valid until
  * sr_rpc_free, which delivers what was posted after the loops had stopped. */
 struct sr_mailbox *sr_rpc_mailbox(struct sr_rpc *rpc, unsigned i);
 /* Set the handler of loop @i; before start. */

@@ -82,7 +82,7 @@ unsigned sr_rpc_port(const struct sr_rpc *rpc)
 void sr_rpc_set_handler(struct sr_rpc *rpc, unsigned i, const struct sr_rpc_handler *handler)
 {
     sr_check(i < rpc->loop_count && !rpc->running);
-    sr_check(handler->on_call != NULL && handler->on_cancel != NULL && handler->on_mail != NULL &&
+    sr_check(handler->on_call != NULL && handler->on_cancel != NULL && handler->on_msg != NULL &&
              handler->on_tick != NULL);
     rpc->loops[i].handler = *handler;
 }

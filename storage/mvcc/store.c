@@ -56,7 +56,7 @@ void sr_store_ring(struct sr_store *store)
     store->rung_revision = store->apply.revision;
     for (struct sr_store_bell *bell = atomic_load(&store->bells); bell != NULL; bell = bell->next) {
         if (atomic_load(&bell->is_set) && atomic_exchange(&bell->is_set, false)) {
-            sr_mailbox_post_always(bell->mailbox, &bell->mail);
+            sr_mailbox_post_always(bell->mailbox, &bell->msg);
         }
     }
 }

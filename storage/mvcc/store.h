@@ -189,7 +189,7 @@ void sr_store_keep_after(struct sr_store *store, int64_t revision);
 struct sr_store_bell {
     struct sr_store_bell *next;
     struct sr_mailbox *mailbox;
-    struct sr_mail mail;
+    struct sr_msg msg;
     atomic_bool is_set;
 };
 /* The bell must stay there for as long as entries are applied. */

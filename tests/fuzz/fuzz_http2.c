@@ -108,7 +108,7 @@ static bool on_page(void *arg, struct sr_rpc_page *page)
     return strcmp(page->path, "/health") == 0;
 }
 
-static void on_mail(void *arg, struct sr_mail *list)
+static void on_mail(void *arg, struct sr_msg *list)
 {
     (void)arg;
     (void)list;
@@ -151,7 +151,7 @@ static void set_up(void)
                                             .on_half_close = on_half_close,
                                             .on_cancel = on_cancel,
                                             .on_page = on_page,
-                                            .on_mail = on_mail,
+                                            .on_msg = on_mail,
                                             .on_tick = on_tick};
 }
 

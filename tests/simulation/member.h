@@ -80,15 +80,15 @@ struct member {
     } sizes;
 
     /* The writer: what was submitted, and the group that it is at. */
-    struct sr_mail *ops;
-    struct sr_mail **ops_end;
-    struct sr_mail *group;
+    struct sr_msg *ops;
+    struct sr_msg **ops_end;
+    struct sr_msg *group;
     bool group_queued; /* in the log's memory */
     uint64_t write_at_ns;
     bool full;
     /* Its worker. */
-    struct sr_mail *tasks;
-    struct sr_mail **tasks_end;
+    struct sr_msg *tasks;
+    struct sr_msg **tasks_end;
     bool prepare;
     uint64_t work_at_ns;
 

@@ -45,7 +45,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
         request != NULL && request->op != 0 ? request->attempt : history_attempt(history, 0);
     history_proposed(history, attempt, proposal->origin, proposal->sequence);
     history->attempts[attempt].user_attempt = request != NULL ? request->user_attempt : 0;
-    sr_mailbox_post_always(&member->api.proposals, &proposal->mail);
+    sr_mailbox_post_always(&member->api.proposals, &proposal->msg);
     return true;
 }
 
@@ -70,7 +70,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
         sr_origins_complete_read(&member->api.origins, read, SR_API_NONE);
         return true;
     }
-    sr_mailbox_post_always(&member->api.reads, &read->mail);
+    sr_mailbox_post_always(&member->api.reads, &read->msg);
     return true;
 }
 
@@ -95,13 +95,13 @@ void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member)
 
 static void pass_to_core(struct member *member)
 {
-    struct sr_mail *proposals = sr_mailbox_take(&member->api.proposals);
-    struct sr_mail *reads = sr_mailbox_take(&member->api.reads);
+    struct sr_msg *proposals = sr_mailbox_take(&member->api.proposals);
+    struct sr_msg *reads = sr_mailbox_take(&member->api.reads);
     if (proposals == NULL && reads == NULL) {
         return;
     }
     while (proposals != NULL) {
-        struct sr_proposal *proposal = sr_container(proposals, struct sr_proposal, mail);
+        struct sr_proposal *proposal = sr_container(proposals, struct sr_proposal, msg);
         proposals = proposals->next;
         if (member->alive) {
             sr_core_propose(member->core, proposal);
@@ -110,7 +110,7 @@ static void pass_to_core(struct member *member)
         }
     }
     while (reads != NULL) {
-        struct sr_read *read = sr_container(reads, struct sr_read, mail);
+        struct sr_read *read = sr_container(reads, struct sr_read, msg);
         reads = reads->next;
         if (member->alive) {
             sr_core_read(member->core, read);
@@ -172,9 +172,9 @@ void member_api_race(struct member *member)
 
 static bool deliver_mail(struct member_loop *loop)
 {
-    struct sr_mail *mail = sr_mailbox_take(&loop->mailbox);
+    struct sr_msg *mail = sr_mailbox_take(&loop->mailbox);
     if (mail != NULL) {
-        loop->handler.on_mail(loop->handler.arg, mail);
+        loop->handler.on_msg(loop->handler.arg, mail);
     }
     return mail != NULL;
 }

@@ -51,7 +51,7 @@ static int set_finding(void *arg, const struct sr_rollback_finding *finding, str
     return sr_raftlog_set_finding(member->log, finding, err);
 }
 
-static void push(struct sr_mail ***end, struct sr_mail *mail)
+static void push(struct sr_msg ***end, struct sr_msg *mail)
 {
     mail->next = NULL;
     **end = mail;
@@ -72,7 +72,7 @@ static void begin_group(struct member *member)
 static void log_submit(void *arg, struct sr_core_op *op)
 {
     struct member *member = arg;
-    push(&member->ops_end, &op->mail);
+    push(&member->ops_end, &op->msg);
     /* Some members do, so that a wrong lookup makes the states differ. */
     for (unsigned i = 0; op->kind == SR_CORE_APPEND && member->id % 2 == 1 && i < op->count; i++) {
         sr_store_look_ahead(member->store, op->entries[i].buf.base, op->entries[i].buf.len);
@@ -120,7 +120,7 @@ static void wake_worker(struct member *member)
 static void task_submit(void *arg, struct sr_core_task *task)
 {
     struct member *member = arg;
-    push(&member->tasks_end, &task->mail);
+    push(&member->tasks_end, &task->msg);
     wake_worker(member);
 }
 
@@ -150,9 +150,9 @@ void member_log_reset(struct member *member)
 
 /* ---- the writer ---- */
 
-static struct sr_core_op *op_of(struct sr_mail *mail)
+static struct sr_core_op *op_of(struct sr_msg *mail)
 {
-    return sr_container(mail, struct sr_core_op, mail);
+    return sr_container(mail, struct sr_core_op, msg);
 }
 
 static void queue_op(struct member *member, const struct sr_core_op *op)
@@ -182,7 +182,7 @@ static void set_full(struct member *member, bool full)
 
 static void give_back(struct member *member)
 {
-    struct sr_mail *list = member->group;
+    struct sr_msg *list = member->group;
     member->group = NULL;
     member->write_at_ns = WORLD_NEVER;
     while (list != NULL) {
@@ -206,7 +206,7 @@ void member_log_write(struct member *member, bool done)
     struct sr_err err;
     if (!member->group_queued) {
         member->group_queued = true;
-        for (struct sr_mail *mail = member->group; mail != NULL; mail = mail->next) {
+        for (struct sr_msg *mail = member->group; mail != NULL; mail = mail->next) {
             queue_op(member, op_of(mail));
         }
     }
@@ -246,7 +246,7 @@ static void prepare(struct member *member)
 
 void member_log_work(struct member *member)
 {
-    struct sr_mail *list = member->tasks;
+    struct sr_msg *list = member->tasks;
     member->tasks = NULL;
     member->tasks_end = &member->tasks;
     member->work_at_ns = WORLD_NEVER;
@@ -254,7 +254,7 @@ void member_log_work(struct member *member)
         prepare(member);
     }
     while (list != NULL) {
-        struct sr_core_task *task = sr_container(list, struct sr_core_task, mail);
+        struct sr_core_task *task = sr_container(list, struct sr_core_task, msg);
         list = list->next;
         if (member->failed) {
             sr_core_task_free(task);
@@ -271,7 +271,7 @@ void member_log_work(struct member *member)
 void member_log_crash(struct member *member)
 {
     while (member->tasks != NULL) {
-        struct sr_core_task *task = sr_container(member->tasks, struct sr_core_task, mail);
+        struct sr_core_task *task = sr_container(member->tasks, struct sr_core_task, msg);
         member->tasks = member->tasks->next;
         sr_core_task_free(task);
     }

@@ -109,7 +109,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
         answer->term = outcome->term;
         answer->body = outcome->body;
         outcome->body = (struct sr_buf){0};
-        sr_mailbox_post_always(mailbox, &answer->mail);
+        sr_mailbox_post_always(mailbox, &answer->msg);
     } else if (outcome->origin == USERS_ORIGIN) {
         users_outcome(member, outcome);
     }

@@ -26,14 +26,14 @@
 
 #define COMMAND_HEADER_BYTES 4
 
-static struct sr_proposal *proposal_of(struct sr_mail *mail)
+static struct sr_proposal *proposal_of(struct sr_msg *msg)
 {
-    return sr_container(mail, struct sr_proposal, mail);
+    return sr_container(msg, struct sr_proposal, msg);
 }
 
-static struct sr_core_forwarded *forwarded_of(struct sr_mail *mail)
+static struct sr_core_forwarded *forwarded_of(struct sr_msg *msg)
 {
-    return sr_container(mail, struct sr_core_forwarded, mail);
+    return sr_container(msg, struct sr_core_forwarded, msg);
 }
 
 void sr_core_proposal_reject(struct sr_core *core, struct sr_proposal *proposal,
@@ -58,7 +58,7 @@ void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal)
     uint64_t now_ns = core->env.now_ns(core->env.arg);
     sr_gather_came(&core->batches.gather, 1, proposal->command.size, now_ns);
     proposal->deadline_ms = now_ns / 1000000u + SR_REQUEST_TIMEOUT_MS;
-    sr_core_list_push(&core->batches.own, &proposal->mail);
+    sr_core_list_push(&core->batches.own, &proposal->msg);
 }
 
 /* ---- into the log ---- */
@@ -81,7 +81,7 @@ static void add_own(struct sr_core *core, struct sr_core_batch *batch, struct sr
         }
         sr_core_list_pop(&batches->own);
         sr_batch_add(entry, proposal->command.data, proposal->command.size);
-        sr_core_list_push(&batch->proposals, &proposal->mail);
+        sr_core_list_push(&batch->proposals, &proposal->msg);
         batch->commands++;
         if (batch->deadline_ms == 0 || proposal->deadline_ms < batch->deadline_ms) {
             batch->deadline_ms = proposal->deadline_ms;
@@ -105,7 +105,7 @@ static void add_forwarded(struct sr_core *core, struct sr_core_list *taken, stru
         }
         batches->forwarded_count--;
         batches->forwarded_bytes -= forwarded->payload.size;
-        sr_core_list_push(taken, &forwarded->mail);
+        sr_core_list_push(taken, &forwarded->msg);
     }
 }
 
@@ -147,10 +147,10 @@ static void propose_one(struct sr_core *core)
     batch->forwarded = (uint32_t)sr_batch_count(&entry) - batch->commands;
     sr_gather_left(&batches->gather);
     submit(core, batch, &entry);
-    for (struct sr_mail *mail = sr_core_list_pop(&taken); mail != NULL;
-         mail = sr_core_list_pop(&taken)) {
-        sr_core_forward_reply(core, forwarded_of(mail), batch, false);
-        sr_core_forwarded_free(forwarded_of(mail));
+    for (struct sr_msg *msg = sr_core_list_pop(&taken); msg != NULL;
+         msg = sr_core_list_pop(&taken)) {
+        sr_core_forward_reply(core, forwarded_of(msg), batch, false);
+        sr_core_forwarded_free(forwarded_of(msg));
     }
 }
 
@@ -208,9 +208,9 @@ void sr_core_batch_drop(struct sr_core *core, struct sr_core_batch *batch)
 void sr_core_batch_reject(struct sr_core *core, struct sr_core_batch *batch,
                           enum sr_api_error error)
 {
-    for (struct sr_mail *mail = sr_core_list_pop(&batch->proposals); mail != NULL;
-         mail = sr_core_list_pop(&batch->proposals)) {
-        sr_core_proposal_reject(core, proposal_of(mail), error);
+    for (struct sr_msg *msg = sr_core_list_pop(&batch->proposals); msg != NULL;
+         msg = sr_core_list_pop(&batch->proposals)) {
+        sr_core_proposal_reject(core, proposal_of(msg), error);
     }
 }
 
@@ -222,9 +222,9 @@ void sr_core_batch_committed(struct sr_core *core, struct sr_core_batch *batch)
     if (batch->queued) {
         sr_histogram_observe(&core->metrics->commit_duration, now_ns - batch->started_ns);
     }
-    for (struct sr_mail *mail = sr_core_list_pop(&batch->proposals); mail != NULL;
-         mail = sr_core_list_pop(&batch->proposals)) {
-        sr_core_proposal_done(core, proposal_of(mail));
+    for (struct sr_msg *msg = sr_core_list_pop(&batch->proposals); msg != NULL;
+         msg = sr_core_list_pop(&batch->proposals)) {
+        sr_core_proposal_done(core, proposal_of(msg));
     }
 }
 
@@ -258,10 +258,10 @@ void sr_core_batches_lost_leadership(struct sr_core *core)
     }
     batches->in_flight = 0;
     batches->mark_due = false;
-    for (struct sr_mail *mail = sr_core_list_pop(&batches->forwarded); mail != NULL;
-         mail = sr_core_list_pop(&batches->forwarded)) {
-        sr_core_forward_reply(core, forwarded_of(mail), NULL, false);
-        sr_core_forwarded_free(forwarded_of(mail));
+    for (struct sr_msg *msg = sr_core_list_pop(&batches->forwarded); msg != NULL;
+         msg = sr_core_list_pop(&batches->forwarded)) {
+        sr_core_forward_reply(core, forwarded_of(msg), NULL, false);
+        sr_core_forwarded_free(forwarded_of(msg));
     }
     batches->forwarded_count = 0;
     batches->forwarded_bytes = 0;
@@ -294,15 +294,15 @@ static void expire_batch(struct sr_core *core, struct sr_core_batch *batch)
     bool same_leader = core->leader != 0 && batch->term == core->observed_term;
     struct sr_core_list kept = {0};
     batch->deadline_ms = UINT64_MAX;
-    for (struct sr_mail *mail = sr_core_list_pop(&batch->proposals); mail != NULL;
-         mail = sr_core_list_pop(&batch->proposals)) {
-        struct sr_proposal *proposal = proposal_of(mail);
+    for (struct sr_msg *msg = sr_core_list_pop(&batch->proposals); msg != NULL;
+         msg = sr_core_list_pop(&batch->proposals)) {
+        struct sr_proposal *proposal = proposal_of(msg);
         if (proposal->deadline_ms <= core->now_ms) {
             sr_core_proposal_reject(core, proposal,
                                     same_leader ? SR_API_TIMED_OUT : SR_API_TIMED_OUT_LEADER);
             continue;
         }
-        sr_core_list_push(&kept, mail);
+        sr_core_list_push(&kept, msg);
         if (proposal->deadline_ms < batch->deadline_ms) {
             batch->deadline_ms = proposal->deadline_ms;
         }
@@ -343,13 +343,13 @@ void sr_core_batches_reap(struct sr_core *core)
 void sr_core_batches_close(struct sr_core *core)
 {
     struct sr_core_batches *batches = &core->batches;
-    for (struct sr_mail *mail = sr_core_list_pop(&batches->own); mail != NULL;
-         mail = sr_core_list_pop(&batches->own)) {
-        sr_core_proposal_reject(core, proposal_of(mail), SR_API_STOPPED);
+    for (struct sr_msg *msg = sr_core_list_pop(&batches->own); msg != NULL;
+         msg = sr_core_list_pop(&batches->own)) {
+        sr_core_proposal_reject(core, proposal_of(msg), SR_API_STOPPED);
     }
-    for (struct sr_mail *mail = sr_core_list_pop(&batches->forwarded); mail != NULL;
-         mail = sr_core_list_pop(&batches->forwarded)) {
-        sr_core_forwarded_free(forwarded_of(mail));
+    for (struct sr_msg *msg = sr_core_list_pop(&batches->forwarded); msg != NULL;
+         msg = sr_core_list_pop(&batches->forwarded)) {
+        sr_core_forwarded_free(forwarded_of(msg));
     }
     while (batches->list != NULL) {
         struct sr_core_batch *batch = batches->list;

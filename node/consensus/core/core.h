@@ -34,7 +34,7 @@ struct sr_core;
  * sr_core_op_done. */
 enum sr_core_op_kind { SR_CORE_APPEND, SR_CORE_TRUNCATE };
 struct sr_core_op {
-    struct sr_mail mail; /* the env's */
+    struct sr_msg msg; /* the env's */
     enum sr_core_op_kind kind;
     uint64_t index;                   /* of the first entry that is appended or cut off */
     const struct raft_entry *entries; /* libraft's, valid until done */
@@ -55,7 +55,7 @@ struct sr_core_fetched {
     uint32_t size;
 };
 struct sr_core_task {
-    struct sr_mail mail;
+    struct sr_msg msg;
     enum sr_core_task_kind kind;
     uint64_t index;     /* fetch: the first entry; release: the last one */
     size_t bytes_max;   /* fetch: at least one entry, then up to this much; release: a step */

@@ -24,9 +24,9 @@
  * tick finds the new one. */
 #define RETRY_MS 20
 
-static struct sr_proposal *proposal_of(struct sr_mail *mail)
+static struct sr_proposal *proposal_of(struct sr_msg *msg)
 {
-    return sr_container(mail, struct sr_proposal, mail);
+    return sr_container(msg, struct sr_proposal, msg);
 }
 
 /* ---- on the follower ---- */
@@ -44,7 +44,7 @@ static size_t gather_commands(struct sr_core *core, struct sr_core_batch *batch)
             break;
         }
         sr_core_list_pop(own);
-        sr_core_list_push(&batch->proposals, &proposal->mail);
+        sr_core_list_push(&batch->proposals, &proposal->msg);
         core->pieces[count] = (struct sr_bytes){proposal->command.data, proposal->command.size};
         core->lengths[count] = (uint32_t)proposal->command.size;
         if (batch->deadline_ms == 0 || proposal->deadline_ms < batch->deadline_ms) {
@@ -222,5 +222,5 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
                    core->env.now_ns(core->env.arg));
     batches->forwarded_count++;
     batches->forwarded_bytes += forwarded->payload.size;
-    sr_core_list_push(&batches->forwarded, &forwarded->mail);
+    sr_core_list_push(&batches->forwarded, &forwarded->msg);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A queue of items that embed a struct sr_mail, for one thread. Proposals and reads wait in such
+ * A queue of items that embed a struct sr_msg, for one thread. Proposals and reads wait in such
  * lists. A list starts as zeros.
  */
 #ifndef SR_NODE_CONSENSUS_CORE_LIST_H
@@ -9,31 +9,31 @@
 #include "base/mailbox.h"
 
 struct sr_core_list {
-    struct sr_mail *head;
-    struct sr_mail *tail;
+    struct sr_msg *head;
+    struct sr_msg *tail;
 };
 
-static inline void sr_core_list_push(struct sr_core_list *list, struct sr_mail *mail)
+static inline void sr_core_list_push(struct sr_core_list *list, struct sr_msg *msg)
 {
-    mail->next = NULL;
+    msg->next = NULL;
     if (list->tail == NULL) {
-        list->head = mail;
+        list->head = msg;
     } else {
-        list->tail->next = mail;
+        list->tail->next = msg;
     }
-    list->tail = mail;
+    list->tail = msg;
 }
 
-static inline struct sr_mail *sr_core_list_pop(struct sr_core_list *list)
+static inline struct sr_msg *sr_core_list_pop(struct sr_core_list *list)
 {
-    struct sr_mail *mail = list->head;
-    if (mail != NULL) {
-        list->head = mail->next;
+    struct sr_msg *msg = list->head;
+    if (msg != NULL) {
+        list->head = msg->next;
         if (list->head == NULL) {
             list->tail = NULL;
         }
     }
-    return mail;
+    return msg;
 }
 
 /* Move all of @more to the front of @list. */

@@ -47,7 +47,7 @@ struct sr_core_batch {
 
 /* A follower's batch that waits on the leader. */
 struct sr_core_forwarded {
-    struct sr_mail mail;
+    struct sr_msg msg;
     uint64_t member;
     uint64_t id;
     uint64_t deadline_ms;

@@ -15,7 +15,7 @@
 
 /* A command to be proposed. If propose succeeds, consensus owns it. */
 struct sr_proposal {
-    struct sr_mail mail;
+    struct sr_msg msg;
     uint64_t origin;
     uint64_t sequence;
     struct sr_buf command; /* packed strongroom.Command */
@@ -37,7 +37,7 @@ struct sr_read_lease {
 
 /* A linearizable read that needs an index. It can ask the leader about leases, too. */
 struct sr_read {
-    struct sr_mail mail;
+    struct sr_msg msg;
     uint64_t origin;
     uint64_t sequence;
     uint64_t deadline_ms; /* this and the next: consensus fills them in */

@@ -26,9 +26,9 @@
 /* How long to wait after a refusal. The member that we take for the leader does not lead. */
 #define RETRY_MS 20
 
-static struct sr_read *read_of(struct sr_mail *mail)
+static struct sr_read *read_of(struct sr_msg *msg)
 {
-    return sr_container(mail, struct sr_read, mail);
+    return sr_container(msg, struct sr_read, msg);
 }
 
 static void complete_read(struct sr_core *core, struct sr_read *read, enum sr_api_error error)
@@ -43,7 +43,7 @@ void sr_core_read(struct sr_core *core, struct sr_read *read)
         return;
     }
     read->deadline_ms = core->env.now_ns(core->env.arg) / 1000000u + SR_REQUEST_TIMEOUT_MS;
-    sr_core_list_push(&core->reads.waiting, &read->mail);
+    sr_core_list_push(&core->reads.waiting, &read->msg);
 }
 
 void sr_core_reads_applied(struct sr_core *core)
@@ -61,15 +61,15 @@ void sr_core_reads_set_index(struct sr_core *core, uint64_t index,
     struct sr_core_reads *reads = &core->reads;
     /* Never use a lower index than an earlier round of this term, so that ready stays in order. */
     reads->ready_index = index > reads->ready_index ? index : reads->ready_index;
-    for (struct sr_mail *mail = sr_core_list_pop(&reads->in_flight); mail != NULL;
-         mail = sr_core_list_pop(&reads->in_flight)) {
-        read_of(mail)->index = reads->ready_index;
+    for (struct sr_msg *msg = sr_core_list_pop(&reads->in_flight); msg != NULL;
+         msg = sr_core_list_pop(&reads->in_flight)) {
+        read_of(msg)->index = reads->ready_index;
         if (reply == NULL) {
-            sr_core_leases_resolve(core, read_of(mail));
+            sr_core_leases_resolve(core, read_of(msg));
         } else {
-            sr_core_leases_copy_reply(read_of(mail), reply);
+            sr_core_leases_copy_reply(read_of(msg), reply);
         }
-        sr_core_list_push(&reads->ready, mail);
+        sr_core_list_push(&reads->ready, msg);
     }
     reads->is_in_flight = false;
     sr_core_reads_applied(core);
@@ -230,11 +230,11 @@ void sr_core_reads_link_lost(struct sr_core *core, uint64_t member)
 static void expire(struct sr_core *core, struct sr_core_list *list)
 {
     struct sr_core_list kept = {0};
-    for (struct sr_mail *mail = sr_core_list_pop(list); mail != NULL;
-         mail = sr_core_list_pop(list)) {
-        struct sr_read *read = read_of(mail);
+    for (struct sr_msg *msg = sr_core_list_pop(list); msg != NULL;
+         msg = sr_core_list_pop(list)) {
+        struct sr_read *read = read_of(msg);
         if (read->deadline_ms > core->now_ms) {
-            sr_core_list_push(&kept, mail);
+            sr_core_list_push(&kept, msg);
         } else {
             complete_read(core, read, core->leader == 0 ? SR_API_NO_LEADER : SR_API_TIMED_OUT);
         }
@@ -265,9 +265,9 @@ void sr_core_reads_close(struct sr_core *core)
 {
     struct sr_core_list *lists[] = {&core->reads.waiting, &core->reads.in_flight, &core->reads.ready};
     for (size_t i = 0; i < 3; i++) {
-        for (struct sr_mail *mail = sr_core_list_pop(lists[i]); mail != NULL;
-             mail = sr_core_list_pop(lists[i])) {
-            complete_read(core, read_of(mail), SR_API_STOPPED);
+        for (struct sr_msg *msg = sr_core_list_pop(lists[i]); msg != NULL;
+             msg = sr_core_list_pop(lists[i])) {
+            complete_read(core, read_of(msg), SR_API_STOPPED);
         }
     }
 }

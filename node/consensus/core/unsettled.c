@@ -34,7 +34,7 @@ void sr_core_unsettled_link(struct sr_core *core, uint64_t member)
  * So it is enough to look for the first one. */
 static bool holds(const uint8_t *data, size_t size, const struct sr_core_batch *batch)
 {
-    const struct sr_proposal *first = sr_container(batch->proposals.head, struct sr_proposal, mail);
+    const struct sr_proposal *first = sr_container(batch->proposals.head, struct sr_proposal, msg);
     struct sr_bytes wanted = {first->command.data, first->command.size};
     struct sr_batch_reader reader;
     struct sr_bytes command;

@@ -106,7 +106,7 @@ static int set_finding(void *arg, const struct sr_rollback_finding *finding, str
     return SR_OK;
 }
 
-static void push(struct sr_mail ***end, struct sr_mail *mail)
+static void push(struct sr_msg ***end, struct sr_msg *mail)
 {
     mail->next = NULL;
     **end = mail;
@@ -121,7 +121,7 @@ static void log_submit(void *arg, struct sr_core_op *op)
             node->disk_delay_ns != 0 ? node->disk_delay_ns : 50000 + sim_random(node->sim, 3000000);
         node->disk_ready_ns = node->sim->now_ns + delay;
     }
-    push(&node->ops_end, &op->mail);
+    push(&node->ops_end, &op->msg);
 }
 
 static void task_submit(void *arg, struct sr_core_task *task)
@@ -130,7 +130,7 @@ static void task_submit(void *arg, struct sr_core_task *task)
     if (node->tasks == NULL) {
         node->task_at_ns = node->sim->now_ns + 100000 + sim_random(node->sim, 5000000);
     }
-    push(&node->tasks_end, &task->mail);
+    push(&node->tasks_end, &task->msg);
 }
 
 void sim_disk_env(struct sr_core_env *env)
@@ -164,14 +164,14 @@ static void run_op(struct sim_disk *disk, const struct sr_core_op *op)
 
 void sim_disk_run_ops(struct sim_node *node)
 {
-    struct sr_mail *list = node->ops;
+    struct sr_msg *list = node->ops;
     node->ops = NULL;
     node->ops_end = &node->ops;
-    for (struct sr_mail *mail = list; mail != NULL; mail = mail->next) {
-        run_op(&node->disk, sr_container(mail, struct sr_core_op, mail));
+    for (struct sr_msg *mail = list; mail != NULL; mail = mail->next) {
+        run_op(&node->disk, sr_container(mail, struct sr_core_op, msg));
     }
     while (list != NULL) {
-        struct sr_core_op *op = sr_container(list, struct sr_core_op, mail);
+        struct sr_core_op *op = sr_container(list, struct sr_core_op, msg);
         list = list->next;
         sr_core_op_done(node->core, op);
     }
@@ -219,11 +219,11 @@ static void run_task(struct sim_node *node, struct sr_core_task *task)
 
 void sim_disk_run_tasks(struct sim_node *node)
 {
-    struct sr_mail *list = node->tasks;
+    struct sr_msg *list = node->tasks;
     node->tasks = NULL;
     node->tasks_end = &node->tasks;
     while (list != NULL) {
-        struct sr_core_task *task = sr_container(list, struct sr_core_task, mail);
+        struct sr_core_task *task = sr_container(list, struct sr_core_task, msg);
         list = list->next;
         run_task(node, task);
         sr_core_task_done(node->core, task);
@@ -233,14 +233,14 @@ void sim_disk_run_tasks(struct sim_node *node)
 /* Some of what was being written may have reached the disk all the same, in order. */
 void sim_disk_crash(struct sim_node *node)
 {
-    for (struct sr_mail *mail = node->ops; mail != NULL && sim_random(node->sim, 2) == 0;
+    for (struct sr_msg *mail = node->ops; mail != NULL && sim_random(node->sim, 2) == 0;
          mail = mail->next) {
-        run_op(&node->disk, sr_container(mail, struct sr_core_op, mail));
+        run_op(&node->disk, sr_container(mail, struct sr_core_op, msg));
     }
     node->ops = NULL;
     node->ops_end = &node->ops;
     while (node->tasks != NULL) {
-        struct sr_core_task *task = sr_container(node->tasks, struct sr_core_task, mail);
+        struct sr_core_task *task = sr_container(node->tasks, struct sr_core_task, msg);
         node->tasks = node->tasks->next;
         sr_core_task_free(task);
     }

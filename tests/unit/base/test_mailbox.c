@@ -11,7 +11,7 @@
 #define PER_PRODUCER 50000
 
 struct letter {
-    struct sr_mail mail;
+    struct sr_msg mail;
     unsigned producer;
     unsigned number;
 };
@@ -35,7 +35,7 @@ static void letters_come_out_in_order_and_wake_once(void **state)
     assert_int_equal(wakes, 1);
     assert_int_equal(sr_mailbox_count(&box), 3);
     unsigned number = 0;
-    for (struct sr_mail *mail = sr_mailbox_take(&box); mail != NULL; mail = mail->next) {
+    for (struct sr_msg *mail = sr_mailbox_take(&box); mail != NULL; mail = mail->next) {
         assert_int_equal(sr_container(mail, struct letter, mail)->number, number++);
     }
     assert_int_equal(number, 3);
@@ -49,7 +49,7 @@ static void a_turn_wakes_at_its_end_and_delays_nobody_else(void **state)
     (void)state;
     unsigned wakes = 0;
     struct sr_mailbox box;
-    struct sr_mail mail[2];
+    struct sr_msg mail[2];
     sr_mailbox_init(&box, 2, count_wakes, &wakes);
     sr_mailbox_work_in_turns(true);
     sr_mailbox_post_in_turn(&box, &mail[0]);
@@ -77,7 +77,7 @@ static void who_awaits_several_sleeps_until_they_are_there(void **state)
     (void)state;
     unsigned wakes = 0;
     struct sr_mailbox box;
-    struct sr_mail mail[2];
+    struct sr_msg mail[2];
     sr_mailbox_init(&box, 2, count_wakes, &wakes);
     sr_mailbox_work_in_turns(true);
     sr_mailbox_await(&box, 2);
@@ -110,7 +110,7 @@ static void a_list_keeps_its_order_behind_what_waits(void **state)
     sr_mailbox_post_list(&box, &letters[1].mail);
     sr_mailbox_post_list(&box, NULL);
     unsigned number = 0;
-    for (struct sr_mail *mail = sr_mailbox_take(&box); mail != NULL; mail = mail->next) {
+    for (struct sr_msg *mail = sr_mailbox_take(&box); mail != NULL; mail = mail->next) {
         assert_int_equal(sr_container(mail, struct letter, mail)->number, number++);
     }
     assert_int_equal(number, 4);
@@ -151,7 +151,7 @@ static void many_threads_lose_nothing_and_keep_their_order(void **state)
     unsigned total = 0;
     while (total < PRODUCERS * PER_PRODUCER) {
         sr_mailbox_wait(&box, -1);
-        struct sr_mail *mail = sr_mailbox_take(&box);
+        struct sr_msg *mail = sr_mailbox_take(&box);
         while (mail != NULL) {
             struct letter *letter = sr_container(mail, struct letter, mail);
             mail = mail->next;

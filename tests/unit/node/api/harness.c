@@ -93,8 +93,8 @@ bool sr_consensus_propose(struct sr_consensus *consensus_unused, struct sr_propo
     if (consensus.refuse) {
         return false;
     }
-    proposal->mail.next = consensus.proposals;
-    consensus.proposals = &proposal->mail;
+    proposal->msg.next = consensus.proposals;
+    consensus.proposals = &proposal->msg;
     consensus.proposal_count++;
     return true;
 }
@@ -105,8 +105,8 @@ bool sr_consensus_read(struct sr_consensus *consensus_unused, struct sr_read *re
     if (consensus.refuse) {
         return false;
     }
-    read->mail.next = consensus.reads;
-    consensus.reads = &read->mail;
+    read->msg.next = consensus.reads;
+    consensus.reads = &read->msg;
     consensus.read_count++;
     return true;
 }
@@ -249,11 +249,11 @@ int world_open_without_space(void **state)
 }
 
 /* Newest first to oldest first: taking the oldest off a long list one by one would be slow. */
-static struct sr_mail *take_all(struct sr_mail **list)
+static struct sr_msg *take_all(struct sr_msg **list)
 {
-    struct sr_mail *oldest_first = NULL;
+    struct sr_msg *oldest_first = NULL;
     while (*list != NULL) {
-        struct sr_mail *mail = *list;
+        struct sr_msg *mail = *list;
         *list = mail->next;
         mail->next = oldest_first;
         oldest_first = mail;
@@ -263,14 +263,14 @@ static struct sr_mail *take_all(struct sr_mail **list)
 
 static void free_asked(void)
 {
-    struct sr_mail *list = take_all(&consensus.proposals);
+    struct sr_msg *list = take_all(&consensus.proposals);
     while (list != NULL) {
-        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, mail);
+        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, msg);
         list = list->next;
         sr_proposal_free(proposal);
     }
     while (consensus.reads != NULL) {
-        struct sr_read *read = sr_container(consensus.reads, struct sr_read, mail);
+        struct sr_read *read = sr_container(consensus.reads, struct sr_read, msg);
         consensus.reads = consensus.reads->next;
         sr_read_free(read);
     }
@@ -443,11 +443,11 @@ void await_mail(struct world *world)
 
 bool turn(struct world *world)
 {
-    struct sr_mail *mail = sr_mailbox_take(&world->mailbox);
+    struct sr_msg *mail = sr_mailbox_take(&world->mailbox);
     if (mail == NULL) {
         return false;
     }
-    world->handler.on_mail(world->handler.arg, mail);
+    world->handler.on_msg(world->handler.arg, mail);
     return true;
 }
 
@@ -457,20 +457,20 @@ void turns(struct world *world)
     }
 }
 
-static struct sr_mail *pop_oldest(struct sr_mail **list)
+static struct sr_msg *pop_oldest(struct sr_msg **list)
 {
     assert_non_null(*list);
     while ((*list)->next != NULL) {
         list = &(*list)->next;
     }
-    struct sr_mail *oldest = *list;
+    struct sr_msg *oldest = *list;
     *list = NULL;
     return oldest;
 }
 
 struct sr_proposal *take_proposal(void)
 {
-    return sr_container(pop_oldest(&consensus.proposals), struct sr_proposal, mail);
+    return sr_container(pop_oldest(&consensus.proposals), struct sr_proposal, msg);
 }
 
 static bool wanted(void *arg, uint64_t origin)
@@ -488,16 +488,16 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     mail->term = outcome->term;
     mail->body = outcome->body;
     outcome->body = (struct sr_buf){0};
-    sr_mailbox_post_always(&world->mailbox, &mail->mail);
+    sr_mailbox_post_always(&world->mailbox, &mail->msg);
 }
 
 void commit(struct world *world)
 {
     struct sr_buf batch = {0};
     sr_batch_begin(&batch, TERM);
-    struct sr_mail *list = take_all(&consensus.proposals);
+    struct sr_msg *list = take_all(&consensus.proposals);
     while (list != NULL) {
-        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, mail);
+        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, msg);
         list = list->next;
         sr_batch_add(&batch, proposal->command.data, proposal->command.size);
         sr_proposal_free(proposal);
@@ -531,9 +531,9 @@ void apply_change(struct world *world, Strongroom__ClusterChange *change)
 
 void refuse_proposals(struct world *world, enum sr_api_error error)
 {
-    struct sr_mail *list = take_all(&consensus.proposals);
+    struct sr_msg *list = take_all(&consensus.proposals);
     while (list != NULL) {
-        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, mail);
+        struct sr_proposal *proposal = sr_container(list, struct sr_proposal, msg);
         list = list->next;
         sr_origins_post_result(&world->origins, proposal->origin, proposal->sequence, error, 0);
         sr_proposal_free(proposal);
@@ -542,9 +542,9 @@ void refuse_proposals(struct world *world, enum sr_api_error error)
 
 static void answer_all_reads(struct world *world, enum sr_api_error error, int times)
 {
-    struct sr_mail *list = take_all(&consensus.reads);
+    struct sr_msg *list = take_all(&consensus.reads);
     while (list != NULL) {
-        struct sr_read *read = sr_container(list, struct sr_read, mail);
+        struct sr_read *read = sr_container(list, struct sr_read, msg);
         list = list->next;
         for (int i = 1; i < times; i++) {
             sr_origins_post_result(&world->origins, read->origin, read->sequence, error, world->index);

@@ -44,8 +44,8 @@ struct test_consensus {
     bool refuse;
     bool lacks_memory;         /* for answers */
     bool refuse_reads;         /* their requests hold too much */
-    struct sr_mail *proposals; /* newest first */
-    struct sr_mail *reads;
+    struct sr_msg *proposals; /* newest first */
+    struct sr_msg *reads;
     size_t proposal_count;
     size_t read_count;
     uint64_t moved_to; /* whom the service wants to lead */

@@ -222,8 +222,8 @@ static void a_password_that_changes_meanwhile_does_not_log_in(void **state)
     await_mail(world); /* the password was right: its session is proposed */
     struct sr_proposal *held = take_proposal();
     succeeds(set_password(world, root, "anna", "other", ""));
-    held->mail.next = NULL;
-    consensus.proposals = &held->mail;
+    held->msg.next = NULL;
+    consensus.proposals = &held->msg;
     commit(world);
     turns(world);
     expect_error(login, SR_API_AUTHENTICATION_FAILED);
@@ -542,7 +542,7 @@ static void a_refusal_waits_until_the_node_is_up_to_date(void **state)
     test->call.token = token;
     call_make(world, test);
     expect_open(test);
-    struct sr_mail *held = consensus.reads; /* meanwhile */
+    struct sr_msg *held = consensus.reads; /* meanwhile */
     consensus.reads = NULL;
     succeeds(grant(world, token_of(log_in(world, "root", "root")), "care", WRITE, "x", ""));
     consensus.reads = held;
@@ -562,7 +562,7 @@ static void a_read_is_checked_when_it_begins(void **state)
     test->call.token = token;
     call_make(world, test);
     expect_open(test);
-    struct sr_mail *held = consensus.reads;
+    struct sr_msg *held = consensus.reads;
     consensus.reads = NULL;
     Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     removal.role = text("care");

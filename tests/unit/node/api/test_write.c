@@ -297,7 +297,7 @@ static void answers_for_gone_calls_are_dropped(void **state)
 {
     struct world *world = *state;
     struct test_call *gone = call_put(world, "gone", "1");
-    struct sr_proposal *proposal = sr_container(consensus.proposals, struct sr_proposal, mail);
+    struct sr_proposal *proposal = sr_container(consensus.proposals, struct sr_proposal, msg);
     uint64_t sequence = proposal->sequence;
     call_cancel(world, gone);
     struct test_call *others[600]; /* more than there were slots: the slot is in use again */

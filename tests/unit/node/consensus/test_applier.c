@@ -219,9 +219,9 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_mail *mail = sr_mailbox_take(&fixture->answers);
+    struct sr_msg *mail = sr_mailbox_take(&fixture->answers);
     while (mail != NULL) {
-        struct sr_result *answer = sr_container(mail, struct sr_result, mail);
+        struct sr_result *answer = sr_container(mail, struct sr_result, msg);
         mail = mail->next;
         sr_result_free(answer);
     }
@@ -266,9 +266,9 @@ static void entries_are_applied_in_order_and_answered(void **state)
     assert_int_equal(fixture->store.durable, 1000); /* a clean stop leaves nothing to replay */
     assert_true(atomic_load(&fixture->applied_calls) > 0);
     uint64_t sequence = 0;
-    struct sr_mail *mail = sr_mailbox_take(&fixture->answers);
+    struct sr_msg *mail = sr_mailbox_take(&fixture->answers);
     while (mail != NULL) {
-        struct sr_result *answer = sr_container(mail, struct sr_result, mail);
+        struct sr_result *answer = sr_container(mail, struct sr_result, msg);
         mail = mail->next;
         /* Entries 501 and 601 carry no command. */
         sequence += sequence == 500 || sequence == 600 ? 2 : 1;

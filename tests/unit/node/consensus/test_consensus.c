@@ -154,9 +154,9 @@ static void start(size_t at, size_t count)
 
 static void close_storage(struct node *node)
 {
-    struct sr_mail *list = sr_mailbox_take(&node->answers);
+    struct sr_msg *list = sr_mailbox_take(&node->answers);
     while (list != NULL) {
-        struct sr_result *answer = sr_container(list, struct sr_result, mail);
+        struct sr_result *answer = sr_container(list, struct sr_result, msg);
         list = list->next;
         sr_result_free(answer);
     }
@@ -213,12 +213,12 @@ static size_t wait_answers(struct node *node, size_t count, uint64_t *ret_index)
 {
     size_t good = 0;
     for (size_t i = 0; i < count;) {
-        struct sr_mail *list = sr_mailbox_take(&node->answers);
+        struct sr_msg *list = sr_mailbox_take(&node->answers);
         if (list == NULL) {
             sr_mailbox_wait(&node->answers, PATIENCE_MS);
         }
         while (list != NULL) {
-            struct sr_result *answer = sr_container(list, struct sr_result, mail);
+            struct sr_result *answer = sr_container(list, struct sr_result, msg);
             list = list->next;
             good += answer->error == SR_API_NONE;
             if (ret_index != NULL) {

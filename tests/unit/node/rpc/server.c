@@ -20,7 +20,7 @@
 
 struct test_loop {
     struct test_server *server;
-    struct sr_mail release;
+    struct sr_msg release;
     struct sr_call *held[HELD_MAX];
     size_t held_count;
 };
@@ -220,7 +220,7 @@ static void on_cancel(void *arg, struct sr_call *call)
     atomic_fetch_add(&loop->server->cancelled, 1);
 }
 
-static void on_mail(void *arg, struct sr_mail *list)
+static void on_mail(void *arg, struct sr_msg *list)
 {
     struct test_loop *loop = arg;
     assert_non_null(list);
@@ -272,7 +272,7 @@ void test_server_start(struct test_server *server, unsigned loop_count, size_t c
                                          .on_message = on_message,
                                          .on_half_close = on_half_close,
                                          .on_cancel = on_cancel,
-                                         .on_mail = on_mail,
+                                         .on_msg = on_mail,
                                          .on_tick = on_tick,
                                          .arg = &server->loops[i]};
         sr_rpc_set_handler(server->rpc, i, &handler);

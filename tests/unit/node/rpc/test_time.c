@@ -33,7 +33,7 @@ static void on_call(void *arg, struct sr_call *call)
     sr_buf_close(&reply);
 }
 
-static void on_mail(void *arg, struct sr_mail *list)
+static void on_mail(void *arg, struct sr_msg *list)
 {
     (void)arg;
     (void)list;
@@ -61,7 +61,7 @@ static int setup(void **state)
     rpc.connections_max = 1;
     rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     loop->handler = (struct sr_rpc_handler){
-        .on_call = on_call, .on_cancel = on_call, .on_mail = on_mail, .on_tick = on_tick};
+        .on_call = on_call, .on_cancel = on_call, .on_msg = on_mail, .on_tick = on_tick};
     rpc_connection_open(loop, -1, 0);
     return 0;
 }
