@@ -181,7 +181,7 @@ void sr_mailbox_wait(struct sr_mailbox *box, int64_t timeout_ms)
     (void)atomic_exchange(&box->waiter, WAITER_RUNS);
 }
 
-void sr_mailbox_kick(struct sr_mailbox *box)
+void sr_mailbox_wake(struct sr_mailbox *box)
 {
     box->wake(box->wake_arg);
 }

@@ -61,11 +61,11 @@ struct sr_msg *sr_mailbox_take(struct sr_mailbox *box);
 /* Consumer only: from now on the end of a turn wakes it only when @count messages wait. It must
  * look for fewer by itself. */
 void sr_mailbox_await(struct sr_mailbox *box, size_t count);
-/* Consumer only, with wake == NULL: block until something waits, sr_mailbox_kick is called, or
+/* Consumer only, with wake == NULL: block until something waits, sr_mailbox_wake is called, or
  * @timeout_ms (negative: no limit) has passed. */
 void sr_mailbox_wait(struct sr_mailbox *box, int64_t timeout_ms);
 /* Any thread: wake the consumer without a message. */
-void sr_mailbox_kick(struct sr_mailbox *box);
+void sr_mailbox_wake(struct sr_mailbox *box);
 /* Any thread: how many wait, approximately. */
 size_t sr_mailbox_count(const struct sr_mailbox *box);
 

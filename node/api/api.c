@@ -129,7 +129,7 @@ static void on_half_close(void *arg, struct sr_call *call)
     }
 }
 
-static void on_kick(void *arg)
+static void on_wake(void *arg)
 {
     service_streams_turn(arg);
     service_watches_unblock(arg);
@@ -249,7 +249,7 @@ struct sr_rpc_handler sr_service_handler(struct sr_service *service)
                                    .on_cancel = on_cancel,
                                    .on_page = on_page,
                                    .on_msg = api_on_msg,
-                                   .on_kick = on_kick,
+                                   .on_wake = on_wake,
                                    .on_tick = service_on_tick,
                                    .arg = service};
 }

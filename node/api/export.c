@@ -51,10 +51,10 @@ static int put_bytes(void *arg, struct sr_bytes data, struct sr_err *err)
     }
     bool was_empty = export->ready.size < BLOB_BYTES_MAX;
     sr_buf_append(&export->ready, data.data, data.size);
-    bool kick = was_empty && export->ready.size >= BLOB_BYTES_MAX;
+    bool should_wake = was_empty && export->ready.size >= BLOB_BYTES_MAX;
     pthread_mutex_unlock(&export->mutex);
-    if (kick) {
-        sr_mailbox_kick(export->job.mailbox);
+    if (should_wake) {
+        sr_mailbox_wake(export->job.mailbox);
     }
     return atomic_load(&export->job.stopping) ? sr_err_set(err, SR_CLOSED, "the client is gone")
                                               : SR_OK;

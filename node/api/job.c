@@ -28,7 +28,7 @@ static void *job_main(void *arg)
     struct service_job *job = arg;
     job->kind->run(job);
     atomic_store(&job->ended, true);
-    sr_mailbox_kick(job->mailbox);
+    sr_mailbox_wake(job->mailbox);
     return NULL;
 }
 

@@ -123,7 +123,7 @@ static bool cancel_watcher(struct service_watches *watches, struct watch_stream 
  * asks again. */
 static bool send_progress(struct service_watches *watches, struct watch_stream *stream)
 {
-    watches->has_news = true;
+    watches->has_new_events = true;
     service_watches_turn(watches->service);
     int64_t revision = watch_live_revision(watches);
     if (watch_is_blocked(stream, NULL)) {

@@ -107,9 +107,9 @@ struct service_watches {
     size_t live_count;
     struct sr_feed_place next; /* they have had everything before */
     bool is_long;              /* the revision at next is too long to be delivered live */
-    struct sr_store_bell bell;
-    bool bell_is_out; /* it is set, or its mail is on the way */
-    bool has_news;
+    struct sr_store_notifier notifier;
+    bool notifier_armed; /* it is set, or its mail is on the way */
+    bool has_new_events;
     struct sr_buf packed;
     struct watch_event *events; /* of one revision */
     size_t event_count;

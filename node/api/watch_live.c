@@ -225,7 +225,7 @@ void watch_live_read(struct service_watches *watches, struct sr_view *view, uint
     int status = read_feed(watches, feed, until_ns, &err);
     sr_feed_close(feed);
     if (status == SR_AGAIN) {
-        watches->has_news = true;
+        watches->has_new_events = true;
     } else if (status != SR_NOT_FOUND) {
         deliver_revision(watches, watches->next.revision, true); /* the next tick ends all calls */
         sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);

@@ -44,7 +44,7 @@ void service_watches_drain(struct sr_service *service)
     if (service_store_failed(service)) {
         return;
     }
-    watches->has_news = true;
+    watches->has_new_events = true;
     service_watches_turn(service);
     for (struct sr_list *at = watches->streams.next; at != &watches->streams; at = at->next) {
         notify(watches, sr_container(at, struct watch_stream, all), false);

@@ -55,7 +55,7 @@ static void enter_live(struct service_watches *watches, struct watcher *watcher,
     if (watches->live_count++ == 0) {
         watches->next = (struct sr_feed_place){.revision = revision + 1};
         watches->is_long = false;
-        watches->has_news = true;
+        watches->has_new_events = true;
         service_go_on(watches->service);
     }
 }

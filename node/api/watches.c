@@ -21,8 +21,8 @@ void service_watches_init(struct sr_service *service)
     sr_list_init(&watches->behind);
     sr_list_init(&watches->stalled);
     watches->next.revision = 1;
-    watches->bell.mailbox = service->mailbox;
-    sr_store_add_bell(service->context->store, &watches->bell);
+    watches->notifier.mailbox = service->mailbox;
+    sr_store_add_notifier(service->context->store, &watches->notifier);
     service->watches = watches;
 }
 
@@ -42,11 +42,11 @@ void service_watches_close(struct sr_service *service)
 bool api_watches_on_msg(struct sr_service *service, const struct sr_msg *msg)
 {
     struct service_watches *watches = service->watches;
-    if (msg != &watches->bell.msg) {
+    if (msg != &watches->notifier.msg) {
         return false;
     }
-    watches->bell_is_out = false;
-    watches->has_news = true;
+    watches->notifier_armed = false;
+    watches->has_new_events = true;
     return true;
 }
 
@@ -62,11 +62,11 @@ void service_watches_unblock(struct sr_service *service)
 }
 
 /* What comes after this rings the bell, and all that came before is in the next view. */
-static void set_bell(struct service_watches *watches)
+static void arm_notifier(struct service_watches *watches)
 {
-    if (!watches->bell_is_out && watches->live_count > 0) {
-        watches->bell_is_out = true;
-        sr_store_bell_set(&watches->bell);
+    if (!watches->notifier_armed && watches->live_count > 0) {
+        watches->notifier_armed = true;
+        sr_store_notifier_arm(&watches->notifier);
     }
 }
 
@@ -86,10 +86,10 @@ void service_watches_turn(struct sr_service *service)
 {
     struct service_watches *watches = service->watches;
     watch_check_users(watches);
-    if (!watches->has_news && sr_list_is_empty(&watches->behind)) {
+    if (!watches->has_new_events && sr_list_is_empty(&watches->behind)) {
         return;
     }
-    set_bell(watches);
+    arm_notifier(watches);
     struct sr_view *view = NULL;
     struct sr_err err = {0};
     int status = sr_view_open(service->context->store, &view, &err);
@@ -100,11 +100,11 @@ void service_watches_turn(struct sr_service *service)
         sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);
         return; /* the next tick ends all calls */
     }
-    watches->has_news = false;
+    watches->has_new_events = false;
     watch_check_users(watches);
     read_with(watches, view);
     sr_view_close(view);
-    if (watches->has_news || !sr_list_is_empty(&watches->behind)) {
+    if (watches->has_new_events || !sr_list_is_empty(&watches->behind)) {
         service_go_on(service);
     }
 }

@@ -45,7 +45,7 @@ struct sr_applier {
     pthread_t flush_thread;
     struct sr_mailbox entries;
     struct sr_mailbox expected; /* not committed yet; it kicks `entries` */
-    struct sr_mailbox flush_kicks;
+    struct sr_mailbox flush_wakeups;
     struct sr_mailbox flushed; /* kicks the storage thread while it waits for room */
     struct outbox outboxes[SR_ORIGINS_MAX];
     atomic_size_t backlog_entries;
@@ -123,7 +123,7 @@ static void post_results(struct sr_applier *applier)
 static void freeze(struct sr_applier *applier, bool force)
 {
     if (sr_store_freeze(applier->options.store, force)) {
-        sr_mailbox_kick(&applier->flush_kicks);
+        sr_mailbox_wake(&applier->flush_wakeups);
     }
 }
 
@@ -160,7 +160,7 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
                 fail_applier(applier, &err);
             }
             post_results(applier);
-            sr_store_ring(applier->options.store);
+            sr_store_notify(applier->options.store);
             freeze(applier, false);
         }
         atomic_fetch_sub(&applier->backlog_entries, 1);
@@ -226,9 +226,9 @@ static bool flush_once(struct sr_applier *applier)
         if (atomic_exchange(&applier->no_space, false)) {
             sr_log(SR_LOG_INFO, "applier", "the database has space again", "");
         }
-        sr_mailbox_kick(&applier->flushed);
+        sr_mailbox_wake(&applier->flushed);
         if (is_flush_awaited(applier)) {
-            sr_mailbox_kick(&applier->entries); /* now there is room to freeze the next table */
+            sr_mailbox_wake(&applier->entries); /* now there is room to freeze the next table */
         }
         applier->options.on_durable(applier->options.arg);
         return true;
@@ -253,16 +253,16 @@ static void *flush_main(void *arg)
         if (done && sr_store_has_work(applier->options.store)) {
             continue;
         }
-        sr_mailbox_wait(&applier->flush_kicks, FLUSH_IDLE_MS);
+        sr_mailbox_wait(&applier->flush_wakeups, FLUSH_IDLE_MS);
     }
     return NULL;
 }
 
 /* ---- From outside ---- */
 
-static void kick(void *mailbox)
+static void wake_mailbox(void *mailbox)
 {
-    sr_mailbox_kick(mailbox);
+    sr_mailbox_wake(mailbox);
 }
 
 struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
@@ -270,8 +270,8 @@ struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
     struct sr_applier *applier = sr_zalloc(sizeof(*applier));
     applier->options = *options;
     sr_mailbox_init(&applier->entries, SR_APPLY_ENTRIES_MAX, NULL, NULL);
-    sr_mailbox_init(&applier->expected, EXPECTED_MAX, kick, &applier->entries);
-    sr_mailbox_init(&applier->flush_kicks, 1, NULL, NULL);
+    sr_mailbox_init(&applier->expected, EXPECTED_MAX, wake_mailbox, &applier->entries);
+    sr_mailbox_init(&applier->flush_wakeups, 1, NULL, NULL);
     sr_mailbox_init(&applier->flushed, 1, NULL, NULL);
     sr_check(pthread_create(&applier->storage_thread, NULL, storage_main, applier) == 0);
     sr_check(pthread_create(&applier->flush_thread, NULL, flush_main, applier) == 0);
@@ -298,15 +298,15 @@ static void flush_rest(struct sr_applier *applier)
 void sr_applier_stop(struct sr_applier *applier)
 {
     atomic_store(&applier->stop_storage, true);
-    sr_mailbox_kick(&applier->entries);
+    sr_mailbox_wake(&applier->entries);
     pthread_join(applier->storage_thread, NULL);
     atomic_store(&applier->stop_flush, true);
-    sr_mailbox_kick(&applier->flush_kicks);
+    sr_mailbox_wake(&applier->flush_wakeups);
     pthread_join(applier->flush_thread, NULL);
     flush_rest(applier);
     sr_mailbox_close(&applier->entries);
     sr_mailbox_close(&applier->expected);
-    sr_mailbox_close(&applier->flush_kicks);
+    sr_mailbox_close(&applier->flush_wakeups);
     sr_mailbox_close(&applier->flushed);
     sr_free(applier);
 }
@@ -349,7 +349,7 @@ void sr_applier_flush(struct sr_applier *applier, uint64_t index)
            !atomic_compare_exchange_weak(&applier->awaited_index, &awaited, index)) {
         /* it only grows, whichever caller comes last */
     }
-    sr_mailbox_kick(&applier->entries);
+    sr_mailbox_wake(&applier->entries);
 }
 
 void sr_applier_backlog(const struct sr_applier *applier, size_t *ret_entries, size_t *ret_bytes)

@@ -58,7 +58,7 @@ void sr_proposer_start(struct sr_proposer *proposer, struct sr_consensus *consen
 void sr_proposer_stop(struct sr_proposer *proposer)
 {
     atomic_store(&proposer->consensus, NULL);
-    sr_mailbox_kick(&proposer->mailbox);
+    sr_mailbox_wake(&proposer->mailbox);
     pthread_mutex_lock(&proposer->turn); /* wait until nobody is proposing any more */
     pthread_mutex_unlock(&proposer->turn);
 }

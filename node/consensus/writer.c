@@ -98,7 +98,7 @@ static void *writer_main(void *arg)
             if (sr_raftlog_wants_prepare(writer->options.log) && !atomic_load(&writer->prepare)) {
                 sr_raftlog_hurry(writer->options.log, false);
                 atomic_store(&writer->prepare, true);
-                sr_mailbox_kick(&writer->tasks);
+                sr_mailbox_wake(&writer->tasks);
             }
         }
     }
@@ -169,9 +169,9 @@ void sr_writer_stop(struct sr_writer *writer)
 {
     atomic_store(&writer->stop, true);
     sr_raftlog_hurry(writer->options.log, true);
-    sr_mailbox_kick(&writer->ops);
-    sr_mailbox_kick(&writer->pause);
-    sr_mailbox_kick(&writer->tasks);
+    sr_mailbox_wake(&writer->ops);
+    sr_mailbox_wake(&writer->pause);
+    sr_mailbox_wake(&writer->tasks);
     pthread_join(writer->writer_thread, NULL);
     pthread_join(writer->worker_thread, NULL);
     (void)sr_mailbox_take(&writer->ops); /* the core frees its ops itself */

@@ -37,8 +37,8 @@ static void on_msg(void *arg)
     if (list != NULL) {
         loop->handler.on_msg(loop->handler.arg, list);
     }
-    if (loop->handler.on_kick != NULL) {
-        loop->handler.on_kick(loop->handler.arg);
+    if (loop->handler.on_wake != NULL) {
+        loop->handler.on_wake(loop->handler.arg);
     }
 }
 

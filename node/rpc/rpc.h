@@ -57,9 +57,9 @@ struct sr_rpc_handler {
     bool (*on_page)(void *arg, struct sr_rpc_page *page);
     /* Mail in this loop's mailbox. */
     void (*on_msg)(void *arg, struct sr_msg *list);
-    /* Somebody has woken the loop with sr_mailbox_kick on its mailbox, or with mail, which on_msg
+    /* Somebody has woken the loop with sr_mailbox_wake on its mailbox, or with mail, which on_msg
      * has had before. It also comes for no reason. May be NULL. */
-    void (*on_kick)(void *arg);
+    void (*on_wake)(void *arg);
     /* About 10 times a second, for timeouts of the service's own. */
     void (*on_tick)(void *arg, uint64_t now_ns);
     void *arg;

@@ -35,7 +35,7 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
     }
     if (call->wants_room && call->reply_left < ROOM_BYTES) {
         call->wants_room = false;
-        sr_mailbox_kick(&call->connection->loop->mailbox);
+        sr_mailbox_wake(&call->connection->loop->mailbox);
     }
     if (call->reply_left > 0) {
         return (ssize_t)taken;

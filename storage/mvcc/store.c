@@ -41,22 +41,22 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
     pthread_mutex_unlock(&store->mutex);
 }
 
-void sr_store_add_bell(struct sr_store *store, struct sr_store_bell *bell)
+void sr_store_add_notifier(struct sr_store *store, struct sr_store_notifier *notifier)
 {
-    bell->next = atomic_load(&store->bells);
-    while (!atomic_compare_exchange_weak(&store->bells, &bell->next, bell)) {
+    notifier->next = atomic_load(&store->notifiers);
+    while (!atomic_compare_exchange_weak(&store->notifiers, &notifier->next, notifier)) {
     }
 }
 
-void sr_store_ring(struct sr_store *store)
+void sr_store_notify(struct sr_store *store)
 {
-    if (store->apply.revision == store->rung_revision) {
+    if (store->apply.revision == store->notified_revision) {
         return;
     }
-    store->rung_revision = store->apply.revision;
-    for (struct sr_store_bell *bell = atomic_load(&store->bells); bell != NULL; bell = bell->next) {
-        if (atomic_load(&bell->is_set) && atomic_exchange(&bell->is_set, false)) {
-            sr_mailbox_post_always(bell->mailbox, &bell->msg);
+    store->notified_revision = store->apply.revision;
+    for (struct sr_store_notifier *notifier = atomic_load(&store->notifiers); notifier != NULL; notifier = notifier->next) {
+        if (atomic_load(&notifier->is_armed) && atomic_exchange(&notifier->is_armed, false)) {
+            sr_mailbox_post_always(notifier->mailbox, &notifier->msg);
         }
     }
 }

@@ -113,7 +113,7 @@ int sr_store_apply_configuration(struct sr_store *store, uint64_t index, uint64_
 
 /* Ring the bells that are set, if the revision has changed since the last call. Call it after the
  * answers are on their way, which come first. */
-void sr_store_ring(struct sr_store *store);
+void sr_store_notify(struct sr_store *store);
 
 /* Whether the active memtable is full while the frozen one is still being flushed. The apply thread
  * must then wait for the flush thread. */
@@ -186,17 +186,17 @@ void sr_store_keep_after(struct sr_store *store, int64_t revision);
 
 /* A bell tells a thread once that there is a new revision: it posts its mail to the thread's
  * mailbox. To miss nothing, set the bell first, and then look at what there is. */
-struct sr_store_bell {
-    struct sr_store_bell *next;
+struct sr_store_notifier {
+    struct sr_store_notifier *next;
     struct sr_mailbox *mailbox;
     struct sr_msg msg;
-    atomic_bool is_set;
+    atomic_bool is_armed;
 };
 /* The bell must stay there for as long as entries are applied. */
-void sr_store_add_bell(struct sr_store *store, struct sr_store_bell *bell);
-static inline void sr_store_bell_set(struct sr_store_bell *bell)
+void sr_store_add_notifier(struct sr_store *store, struct sr_store_notifier *notifier);
+static inline void sr_store_notifier_arm(struct sr_store_notifier *notifier)
 {
-    atomic_store(&bell->is_set, true);
+    atomic_store(&notifier->is_armed, true);
 }
 
 struct sr_store_metrics {

@@ -65,7 +65,7 @@ struct sr_store {
     struct sr_lookup *lookups; /* that were made ahead (writer.c); NULL: none ever was */
     unsigned searches;         /* keys of this batch that no memtable had */
     uint64_t frozen_index;     /* applied index of the last freeze */
-    int64_t rung_revision;     /* that the bells have told */
+    int64_t notified_revision;     /* that the bells have told */
 
     /* Flush thread. */
     struct sr_compaction compaction;
@@ -92,7 +92,7 @@ struct sr_store {
     pthread_cond_t removed;
     struct sr_err failure; /* status SR_OK: none */
 
-    _Atomic(struct sr_store_bell *) bells;
+    _Atomic(struct sr_store_notifier *) notifiers;
     atomic_bool failed;
     _Atomic uint64_t part_epochs[SR_PARTS]; /* of those that are published */
     atomic_uint alarms;                     /* SR_ALARM_*, likewise */

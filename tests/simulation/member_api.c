@@ -198,7 +198,7 @@ static void iterate(struct member_loop *loop, bool all_messages)
     if (!is_mail_first) {
         (void)deliver_mail(loop);
     }
-    loop->handler.on_kick(loop->handler.arg);
+    loop->handler.on_wake(loop->handler.arg);
     if (loop->tick_at_ns <= world->now_ns) {
         loop->tick_at_ns = world->now_ns + TICK_NS;
         loop->handler.on_tick(loop->handler.arg, sr_clock_monotonic_ns());

@@ -220,7 +220,7 @@ static void apply_some(struct member *member, size_t count)
         apply_one(member);
         freeze(member, false);
     }
-    sr_store_ring(member->store);
+    sr_store_notify(member->store);
 }
 
 void member_state_apply(struct member *member)

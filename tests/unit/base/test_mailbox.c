@@ -171,7 +171,7 @@ static void a_kick_ends_a_wait_without_mail(void **state)
     (void)state;
     struct sr_mailbox box;
     sr_mailbox_init(&box, 1, NULL, NULL);
-    sr_mailbox_kick(&box);
+    sr_mailbox_wake(&box);
     sr_mailbox_wait(&box, -1); /* would hang without the kick */
     sr_mailbox_wait(&box, 1);  /* the kick is used up: this one times out */
     assert_null(sr_mailbox_take(&box));

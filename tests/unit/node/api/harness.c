@@ -507,7 +507,7 @@ void commit(struct world *world)
     int status = sr_store_apply(world->store, ++world->index, batch.data, batch.size, &sink, &err);
     assert_string_equal(err.text, "");
     assert_int_equal(status, SR_OK);
-    sr_store_ring(world->store);
+    sr_store_notify(world->store);
     sr_buf_close(&batch);
 }
 

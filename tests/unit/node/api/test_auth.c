@@ -894,7 +894,7 @@ static void a_range_stream_ends_with_its_permission_or_token(void **state)
     removal.role = text("care");
     succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
     revoked->is_full = false;
-    world->handler.on_kick(world->handler.arg);
+    world->handler.on_wake(world->handler.arg);
     turns(world);
     expect_no_message(revoked);
     expect_error(revoked, SR_API_PERMISSION_DENIED);

@@ -27,7 +27,7 @@ static void settle(struct world *world)
         if (consensus.reads != NULL) {
             answer_reads(world, SR_API_NONE);
         }
-        world->handler.on_kick(world->handler.arg);
+        world->handler.on_wake(world->handler.arg);
         world->handler.on_tick(world->handler.arg, SECOND_NS);
         turns(world);
     } while (consensus.proposals != NULL || consensus.reads != NULL);

@@ -205,7 +205,7 @@ static Etcdserverpb__HashKVResponse *hash_of(struct world *world, int64_t revisi
     while (!test->answered) {
         (void)sr_clock_sleep(1, NULL);
         turn(world);
-        world->handler.on_kick(world->handler.arg);
+        world->handler.on_wake(world->handler.arg);
     }
     return expect_reply(test, &etcdserverpb__hash_kvresponse__descriptor);
 }

@@ -172,7 +172,7 @@ static void nothing_is_read_for_who_takes_nothing(void **state)
     turns(world);
     expect_no_message(test);
     test->is_full = false;
-    world->handler.on_kick(world->handler.arg);
+    world->handler.on_wake(world->handler.arg);
     turns(world);
     receive(test, &received);
     assert_int_equal(received.kvs, 2500);

@@ -112,7 +112,7 @@ uint64_t sr_store_durable_index(const struct sr_store *store)
     return read_index(store, &store->durable);
 }
 
-void sr_store_ring(struct sr_store *store)
+void sr_store_notify(struct sr_store *store)
 {
     pthread_mutex_lock(&store->mutex);
     store->rung = store->applied;

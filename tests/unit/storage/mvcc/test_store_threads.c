@@ -172,18 +172,18 @@ static int64_t follow_events(struct sr_view *view, int64_t revision)
 static void *follow_loop(void *arg)
 {
     static struct sr_mailbox mailbox; /* the apply thread may ring when this one has ended */
-    static struct sr_store_bell bell = {.mailbox = &mailbox};
+    static struct sr_store_notifier bell = {.mailbox = &mailbox};
     bool is_out = false; /* the bell is set, or its mail is on the way */
     int64_t revision = 2;
 
     (void)arg;
     sr_mailbox_init(&mailbox, 1, NULL, NULL);
-    sr_store_add_bell(fixture.store, &bell);
+    sr_store_add_notifier(fixture.store, &bell);
     while (revision <= REVISIONS && atomic_load(&problems) == 0) {
         struct sr_view *view;
         struct sr_err err = {0};
         if (!is_out) {
-            sr_store_bell_set(&bell);
+            sr_store_notifier_arm(&bell);
             is_out = true;
         }
         if (sr_view_open(fixture.store, &view, &err) != SR_OK) {
@@ -232,7 +232,7 @@ static void apply_one(int64_t revision)
                        revision % 7 == 0 ? NULL : &value);
     }
     fixture_publish(&fixture);
-    sr_store_ring(fixture.store);
+    sr_store_notify(fixture.store);
     if (revision % 40 == 0 && revision > 100) {
         fixture_compact(&fixture, revision - 60);
     }
