@@ -27,7 +27,7 @@
 #include "base/thread.h"
 
 #define LINES_WAITING_MAX 4096
-#define LAST_WORDS_MS     1000
+#define FLUSH_TIMEOUT_MS     1000
 
 static struct {
     _Atomic enum sr_log_level level;
@@ -109,8 +109,8 @@ static void begin_line(struct sr_log_line *line, enum sr_log_level level, const 
 /* ---- Writing ---- */
 
 /* One write a line keeps lines whole: a pipe that is ready has room for one. False when the line is
- * lost: nobody has read for @patience_ms (negative: no limit), or the write failed. */
-static bool write_line(enum sr_log_level level, const char *text, size_t size, int patience_ms)
+ * lost: nobody has read for @timeout_ms (negative: no limit), or the write failed. */
+static bool write_line(enum sr_log_level level, const char *text, size_t size, int timeout_ms)
 {
     static const char priorities[][4] = {"<7>", "<6>", "<4>", "<3>", "<2>"}; /* sd-daemon(3) */
     char marked[3 + SR_LOG_LINE_BYTES_MAX];
@@ -122,7 +122,7 @@ static bool write_line(enum sr_log_level level, const char *text, size_t size, i
     }
     struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
     while (size > 0) {
-        int ready = poll(&output, 1, patience_ms);
+        int ready = poll(&output, 1, timeout_ms);
         ssize_t written = ready == 1 ? write(STDERR_FILENO, text, size) : -1;
         if (written > 0) {
             text += written;
@@ -136,7 +136,7 @@ static bool write_line(enum sr_log_level level, const char *text, size_t size, i
 
 void sr_log_last_words(const char *text, size_t size)
 {
-    (void)write_line(SR_LOG_FATAL, text, size, LAST_WORDS_MS);
+    (void)write_line(SR_LOG_FATAL, text, size, FLUSH_TIMEOUT_MS);
 }
 
 static void enqueue(enum sr_log_level level, const struct sr_log_line *line)
@@ -156,7 +156,7 @@ static void enqueue(enum sr_log_level level, const struct sr_log_line *line)
 void sr_log_finish(void)
 {
     const struct timespec pause = {.tv_nsec = 1000000};
-    for (unsigned i = 0; i < LAST_WORDS_MS && atomic_load(&unwritten) > 0; i++) {
+    for (unsigned i = 0; i < FLUSH_TIMEOUT_MS && atomic_load(&unwritten) > 0; i++) {
         nanosleep(&pause, NULL);
     }
 }

@@ -16,7 +16,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 
-#define PATIENCE_NS ((uint64_t)SR_SHELL_TIMEOUT_S * 1000 * 1000 * 1000)
+#define TIMEOUT_NS ((uint64_t)SR_SHELL_TIMEOUT_S * 1000 * 1000 * 1000)
 #define NAP_MS      100
 
 extern char **environ;
@@ -56,7 +56,7 @@ static int spawn(const char *command, int output, pid_t *ret, struct sr_err *err
 }
 
 /* SR_OK: keep waiting for the command. */
-static int check_patience(uint64_t deadline_ns, const atomic_bool *cancelled, struct sr_err *err)
+static int check_deadline(uint64_t deadline_ns, const atomic_bool *cancelled, struct sr_err *err)
 {
     if (cancelled != NULL && atomic_load(cancelled)) {
         return sr_err_set(err, SR_CLOSED, "the node stops");
@@ -73,7 +73,7 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
     size_t size = 0;
     for (;;) {
         struct pollfd wait = {.fd = fd, .events = POLLIN};
-        int status = check_patience(deadline_ns, cancelled, err);
+        int status = check_deadline(deadline_ns, cancelled, err);
         if (status != SR_OK) {
             return status;
         }
@@ -104,7 +104,7 @@ static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool
     pid_t ended = 0;
     while (status == SR_OK && (ended = waitpid(child, &how, WNOHANG)) == 0) {
         poll(NULL, 0, NAP_MS / 10);
-        status = check_patience(deadline_ns, cancelled, err);
+        status = check_deadline(deadline_ns, cancelled, err);
     }
     if (status != SR_OK) {
         kill(-child, SIGKILL);
@@ -128,7 +128,7 @@ static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool
 int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, size_t room,
                  size_t *ret_size, struct sr_err *err)
 {
-    uint64_t deadline_ns = sr_clock_monotonic_ns() + PATIENCE_NS;
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + TIMEOUT_NS;
     int ends[2];
     pid_t child = 0;
     if (pipe2(ends, O_CLOEXEC) != 0) {

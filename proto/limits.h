@@ -133,7 +133,7 @@
 /* From TCP accept to the end of TLS handshake and HTTP/2 preface, or to a member's hello. */
 #define SR_HANDSHAKE_TIMEOUT_MS 10000
 /* From TCP accept to the first byte: every client speaks at once. */
-#define SR_SILENCE_TIMEOUT_MS 3000
+#define SR_FIRST_BYTE_TIMEOUT_MS 3000
 
 /* ---- Consensus ---- */
 
@@ -158,7 +158,7 @@
 /* Long reads, of more than one slice, that a client loop works on at a time. The others wait. */
 #define SR_LONG_READS_MAX 8
 /* A node whose disk takes longer for a write is not ready. If it leads, it gives up leadership. */
-#define SR_DISK_PATIENCE_MS 2000
+#define SR_DISK_STALL_TIMEOUT_MS 2000
 /* How long a call waits for consensus, without reading. etcd: 5 s and two election timeouts. */
 #define SR_REQUEST_TIMEOUT_MS 5000
 

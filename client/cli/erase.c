@@ -204,11 +204,11 @@ static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *sta
 
 static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result)
 {
-    uint64_t until_ns =
+    uint64_t deadline_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_uploaded = false;
     while (!(is_uploaded = fetch_status(erase) && all_targets_updated(erase->status, key_epoch)) &&
-           sr_clock_monotonic_ns() < until_ns) {
+           sr_clock_monotonic_ns() < deadline_ns) {
         (void)usleep(POLL_MS * 1000);
     }
     json_object_set_new(result, "uploaded", json_boolean(is_uploaded));
@@ -228,11 +228,11 @@ static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result
 
 static int await_completion(struct erase *erase, uint64_t number, json_t *result)
 {
-    uint64_t until_ns =
+    uint64_t deadline_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
     while (!(is_complete = fetch_status(erase) && erase->status->record->completed >= number) &&
-           sr_clock_monotonic_ns() < until_ns) {
+           sr_clock_monotonic_ns() < deadline_ns) {
         (void)usleep(POLL_MS * 1000);
     }
     json_object_set_new(result, "holders", erase_print_holders(erase->status, number));

@@ -312,8 +312,8 @@ static int acquire(struct holder *holder)
     const struct invocation *call = holder->call;
     bool is_bounded = call->wait_seconds > 0 || (call->options.flags & STRONGROOM_TRY) != 0;
     int64_t limit_ms = call->wait_seconds > 0 ? call->wait_seconds * 1000 : call->remote.timeout_ms;
-    int64_t until_ms = supervisor_now_ms() + limit_ms;
-    for (; !is_bounded || limit_ms > 0; limit_ms = until_ms - supervisor_now_ms()) {
+    int64_t deadline_ms = supervisor_now_ms() + limit_ms;
+    for (; !is_bounded || limit_ms > 0; limit_ms = deadline_ms - supervisor_now_ms()) {
         int code = wait_for_lock(holder, is_bounded ? (uint32_t)limit_ms : STRONGROOM_FOREVER);
         if (code != WAIT_AGAIN && (code != EXIT_DONE || danger_of(holder) == NULL)) {
             return code;

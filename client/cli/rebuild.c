@@ -147,9 +147,9 @@ static bool is_up(const Member *member)
  * members as they are then, or at the timeout. NULL: nobody answers. */
 static const Members *await_down(struct rebuild *rebuild, const Members *members)
 {
-    uint64_t end_ns = sr_clock_monotonic_ns() + rebuild->remote.timeout_ms * UINT64_C(1000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + rebuild->remote.timeout_ms * UINT64_C(1000000);
     while (members != NULL && is_up(members_find(members, rebuild->self->name)) &&
-           sr_clock_monotonic_ns() < end_ns) {
+           sr_clock_monotonic_ns() < deadline_ns) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
         sr_arena_reset(&rebuild->remote.arena);
         members = members_fetch(&rebuild->remote, &rebuild->err);

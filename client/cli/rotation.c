@@ -55,7 +55,7 @@ struct member_call {
     struct sr_err err;
     struct output_table table; /* of all members */
     uint64_t restart_deadline_ns; /* until then, an endpoint that does not answer may be starting anew */
-    uint64_t until_ns;  /* when waiting ends */
+    uint64_t deadline_ns;  /* when waiting ends */
 };
 
 static const Keys *call_member(struct member_call *member_call, const char *method, enum sr_remote_use use,
@@ -279,7 +279,7 @@ static bool wait_for_one(struct member_call *member_call)
                    member_call->remote.code != STRONGROOM_TIMEOUT) {
             return false; /* otherwise it is restarting */
         }
-        if (sr_clock_monotonic_ns() > member_call->until_ns) {
+        if (sr_clock_monotonic_ns() > member_call->deadline_ns) {
             return false;
         }
         struct sr_err progress = member_call->err;
@@ -300,7 +300,7 @@ static int wait_for_keys(struct invocation *call)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
     struct member_call member_call = {.call = call, .restart_deadline_ns = now_ns + START_S * SECOND_NS};
-    member_call.until_ns =
+    member_call.deadline_ns =
         call->wait_seconds == 0 ? UINT64_MAX : now_ns + (uint64_t)call->wait_seconds * SECOND_NS;
     return for_each_member(&member_call, wait_for_one);
 }

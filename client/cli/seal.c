@@ -27,12 +27,12 @@ static void print_help(void)
 static void wait_until_closed(struct visit *visit)
 {
     const struct everyone *everyone = visit->everyone;
-    uint64_t until_ns = sr_clock_monotonic_ns() + visit->remote.timeout_ms * UINT64_C(1000000);
-    while (sr_clock_monotonic_ns() < until_ns) {
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + visit->remote.timeout_ms * UINT64_C(1000000);
+    while (sr_clock_monotonic_ns() < deadline_ns) {
         (void)sr_clock_sleep(LOOK_MS, NULL);
         if (sr_remote_call(&visit->remote, everyone->method, REMOTE_IDEMPOTENT, everyone->request,
                            everyone->response, NULL, &visit->err) == NULL &&
-            visit->remote.code == STRONGROOM_UNAVAILABLE && sr_clock_monotonic_ns() < until_ns) {
+            visit->remote.code == STRONGROOM_UNAVAILABLE && sr_clock_monotonic_ns() < deadline_ns) {
             return;
         }
     }

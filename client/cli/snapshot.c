@@ -19,14 +19,14 @@
 #include "client/cli/remote.h"
 #include "proto/limits.h"
 
-#define DEFAULT_PATIENCE_S 3600
-#define PATIENCE_MAX_S     (7 * 24 * 3600)
+#define DEFAULT_TIMEOUT_S 3600
+#define TIMEOUT_MAX_S     (7 * 24 * 3600)
 #define PAUSE_MS           200
 
 struct arguments {
     struct sr_remote remote;
     bool no_wait;
-    unsigned long patience_s;
+    unsigned long timeout_s;
     const char *target;
 };
 
@@ -50,15 +50,15 @@ static void print_help(void)
          "3600)\n" REMOTE_HELP);
 }
 
-static int read_patience(const char *text, unsigned long *ret)
+static int parse_timeout(const char *text, unsigned long *ret)
 {
     char *end = NULL;
     errno = 0;
     *ret = strtoul(text, &end, 10);
     if (errno != 0 || *text < '0' || *text > '9' || *end != 0 || *ret == 0 ||
-        *ret > PATIENCE_MAX_S) {
+        *ret > TIMEOUT_MAX_S) {
         fprintf(stderr, "strongroom snapshot: --for is a number of seconds, 1 to %d\n",
-                PATIENCE_MAX_S);
+                TIMEOUT_MAX_S);
         return EXIT_USAGE;
     }
     return EXIT_DONE;
@@ -72,12 +72,12 @@ static int parse_options(int argc, char **argv, struct arguments *arguments)
                                             REMOTE_OPTIONS,
                                             {NULL, 0, NULL, 0}};
     int option = 0;
-    arguments->patience_s = DEFAULT_PATIENCE_S;
+    arguments->timeout_s = DEFAULT_TIMEOUT_S;
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         int code = sr_remote_option(&arguments->remote, option, optarg);
         arguments->no_wait = arguments->no_wait || option == 'n';
         if (option == '?' || code > EXIT_DONE ||
-            (option == 't' && read_patience(optarg, &arguments->patience_s) != EXIT_DONE)) {
+            (option == 't' && parse_timeout(optarg, &arguments->timeout_s) != EXIT_DONE)) {
             return EXIT_USAGE;
         }
     }
@@ -154,9 +154,9 @@ static void warn_once(const char *subject, const char *reason, char last_warning
 static int await_backups(struct arguments *arguments, const struct expected *expected,
                          struct sr_err *err)
 {
-    uint64_t give_up_ns = sr_clock_monotonic_ns() + arguments->patience_s * UINT64_C(1000000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + arguments->timeout_s * UINT64_C(1000000000);
     char last_warning[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {""}; /* the last: of the cluster */
-    while (sr_clock_monotonic_ns() < give_up_ns) {
+    while (sr_clock_monotonic_ns() < deadline_ns) {
         sr_arena_reset(&arguments->remote.arena);
         const BackupStatus *status = fetch_status(&arguments->remote, err);
         if (status != NULL && is_done(expected, status->record, err)) {

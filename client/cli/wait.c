@@ -14,8 +14,8 @@
 #include "client/cli/options.h"
 #include "client/cli/text.h"
 
-#define DEFAULT_PATIENCE_S 600
-#define PATIENCE_MAX_S     (7 * 24 * 3600)
+#define DEFAULT_TIMEOUT_S 600
+#define TIMEOUT_MAX_S     (7 * 24 * 3600)
 #define PAUSE_MS           200
 /* Older news does not count. The leader sends the progress each second. */
 #define FRESH_MS 5000
@@ -24,7 +24,7 @@ struct wait {
     struct sr_remote remote;
     struct sr_remote direct; /* calls the member at its own client URLs */
     const char *member;
-    int64_t patience_s;
+    int64_t timeout_s;
     struct sr_err reason; /* why the member is not ready yet */
 };
 
@@ -89,10 +89,10 @@ static int poll_cluster(struct wait *wait)
 
 static int wait_until_ready(struct wait *wait)
 {
-    uint64_t end_ns = sr_clock_monotonic_ns() + (uint64_t)wait->patience_s * UINT64_C(1000000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + (uint64_t)wait->timeout_s * UINT64_C(1000000000);
     while (poll_cluster(wait) != SR_OK) {
         /* More tries with a wrong password would lock the user out. */
-        if (sr_clock_monotonic_ns() > end_ns || wait->remote.code == STRONGROOM_UNAUTHENTICATED) {
+        if (sr_clock_monotonic_ns() > deadline_ns || wait->remote.code == STRONGROOM_UNAUTHENTICATED) {
             (void)sr_err_prefix(&wait->reason, "gave up");
             return sr_remote_fail(&wait->remote, &wait->reason);
         }
@@ -111,7 +111,7 @@ static int parse_options(int argc, char **argv, struct wait *wait)
     while ((option = options_next(argc, argv, options, print_help)) != -1) {
         int code = sr_remote_option(&wait->remote, option, optarg);
         if (option == 'f') {
-            if (!text_to_seconds(optarg, PATIENCE_MAX_S, &wait->patience_s)) {
+            if (!text_to_seconds(optarg, TIMEOUT_MAX_S, &wait->timeout_s)) {
                 fprintf(stderr, "strongroom member wait: --for: %s: not a number of seconds\n",
                         optarg);
                 return EXIT_USAGE;
@@ -131,7 +131,7 @@ static int parse_options(int argc, char **argv, struct wait *wait)
 
 int command_member_wait(int argc, char **argv)
 {
-    struct wait wait = {.patience_s = DEFAULT_PATIENCE_S};
+    struct wait wait = {.timeout_s = DEFAULT_TIMEOUT_S};
     int code = parse_options(argc, argv, &wait);
     if (code != EXIT_DONE) {
         return code;

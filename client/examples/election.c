@@ -49,13 +49,13 @@ static enum strongroom_code work(struct strongroom *client, const struct strongr
 static enum strongroom_code serve_a_term(struct strongroom *client, const char *name,
                                          const sigset_t *stop)
 {
-    const struct strongroom_options patiently = {.timeout_ms = STRONGROOM_FOREVER};
+    const struct strongroom_options no_timeout = {.timeout_ms = STRONGROOM_FOREVER};
     const struct strongroom_result *result;
     printf("%s waits\n", name);
     pthread_sigmask(SIG_UNBLOCK, stop, NULL); /* a candidate may just die: its place expires */
     enum strongroom_code code =
         strongroom_campaign(client, strongroom_text("reminders/leader"), strongroom_text(name),
-                            TTL_SECONDS, &patiently, &result);
+                            TTL_SECONDS, &no_timeout, &result);
     pthread_sigmask(SIG_BLOCK, stop, NULL);
     if (code == STRONGROOM_OK) {
         printf("%s leads with token %" PRId64 "\n", name, result->lock->token);

@@ -153,9 +153,9 @@ static void linger(struct strongroom *client)
 {
     sr_check(!client->is_dispatching && sr_list_is_empty(&client->waiters));
     client_read_clock(client);
-    uint64_t until_ms = client->now_ms + LINGER_MS;
+    uint64_t deadline_ms = client->now_ms + LINGER_MS;
     while (!sr_list_is_empty(&client->completions) ||
-           (client->revoke_count > 0 && client->now_ms < until_ms)) {
+           (client->revoke_count > 0 && client->now_ms < deadline_ms)) {
         client_unlock(client);
         (void)poll(&(struct pollfd){.fd = client->outer, .events = POLLIN}, 1, 10);
         strongroom_dispatch(client);

@@ -25,7 +25,7 @@
 #define RECONNECT_MS    5000 /* longer than an election */
 #define SHUN_MS         2000
 /* A stream stays through the moment in which its node has not heard of a new leader yet. */
-#define STREAM_PATIENCE_MS 150
+#define STREAM_GRACE_MS 150
 
 static bool has_lasted(const struct endpoint *endpoint, uint64_t since_ms, uint64_t ms)
 {
@@ -221,16 +221,16 @@ void routing_shun(struct endpoint *endpoint)
 static bool may_move(const struct endpoint *from, const struct call *call)
 {
     /* Each move doubles its patience, so that a call which simply takes long gets through. */
-    uint64_t patience_ms = call->moves == 0 ? 0 : (uint64_t)from->client->silence_ms << call->moves;
+    uint64_t timeout_ms = call->moves == 0 ? 0 : (uint64_t)from->client->silence_ms << call->moves;
     if (call_has(call, CALL_PROBE) || !retry_is_safe(call) ||
-        !has_lasted(from, call->attempt.sent_ms, patience_ms)) {
+        !has_lasted(from, call->attempt.sent_ms, timeout_ms)) {
         return false;
     }
     if (call_has(call, CALL_LONG)) {
         bool is_lost = call_has(call, CALL_RAW) && call->attempt.has_data;
         return !is_lost && (is_silent(from) ||
                             (call_has(call, CALL_NEEDS_LEADER) &&
-                             has_lasted(from, from->node.unhealthy_since_ms, STREAM_PATIENCE_MS)));
+                             has_lasted(from, from->node.unhealthy_since_ms, STREAM_GRACE_MS)));
     }
     return is_silent(from) || (!call->attempt.has_data && (is_cut_off(from) || is_shunned(from)));
 }

@@ -65,7 +65,7 @@ static const char *disk_failure(const struct sr_health *health)
     if (health->log_full) {
         return "the log waits for space, or for descriptors";
     }
-    return health->disk_waits_ms >= SR_DISK_PATIENCE_MS ? "the disk does not answer" : NULL;
+    return health->disk_waits_ms >= SR_DISK_STALL_TIMEOUT_MS ? "the disk does not answer" : NULL;
 }
 
 static void list_ready_checks(const struct sr_health *health, struct check ret[READY_CHECKS])

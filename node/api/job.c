@@ -10,13 +10,13 @@
 #include "base/clock.h"
 
 /* How often to look whether all that is applied is on the disk, too. */
-#define FLUSH_LOOK_MS 5
+#define FLUSH_POLL_MS 5
 
 int service_job_wait_flushed(struct service_job *job, struct sr_err *err)
 {
-    uint64_t until_ns = sr_clock_monotonic_ns() + SR_REQUEST_TIMEOUT_MS * UINT64_C(1000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + SR_REQUEST_TIMEOUT_MS * UINT64_C(1000000);
     while (sr_store_durable_index(job->store) < job->index) {
-        if (!sr_clock_sleep(FLUSH_LOOK_MS, &job->stopping) || sr_clock_monotonic_ns() > until_ns) {
+        if (!sr_clock_sleep(FLUSH_POLL_MS, &job->stopping) || sr_clock_monotonic_ns() > deadline_ns) {
             return sr_err_set(err, SR_AGAIN, "the state was not written to the disk in time");
         }
     }

@@ -133,12 +133,12 @@ static void half_close(struct sr_service *service, struct service_stream *stream
 static void tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)
 {
     struct renewals *renewals = sr_container(stream, struct renewals, stream);
-    uint64_t patience_ns = (uint64_t)service->context->request_timeout_ms * UINT64_C(1000000);
+    uint64_t timeout_ns = (uint64_t)service->context->request_timeout_ms * UINT64_C(1000000);
     if (count_of(renewals) == 0) {
         return;
     }
     renewals->stuck_ns = renewals->stuck_ns == 0 ? now_ns : renewals->stuck_ns;
-    if (now_ns - renewals->stuck_ns > patience_ns) {
+    if (now_ns - renewals->stuck_ns > timeout_ns) {
         service_stream_fail(service, stream, SR_API_TIMED_OUT);
     } else {
         (void)submit_renewals(service, renewals);

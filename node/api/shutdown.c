@@ -57,7 +57,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
 void sr_leave(const struct sr_config *config, uint64_t self, struct sr_store *store,
               struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock)
 {
-    unsigned patience_ms = 2 * config->peer.election_timeout_ms;
+    unsigned timeout_ms = 2 * config->peer.election_timeout_ms;
     struct stop_check check = check_stop(config, self, store, consensus);
     if (waits_for_lock && check.should_wait) {
         sr_log(SR_LOG_WARN, "node", "waiting for the restart lock before stopping",
@@ -77,9 +77,9 @@ void sr_leave(const struct sr_config *config, uint64_t self, struct sr_store *st
                check.sentence);
     }
     sr_log(SR_LOG_INFO, "node", "draining", "timeout_ms=%u", config->client.drain_timeout_ms);
-    bool another_leads = sr_consensus_yield(consensus, patience_ms);
+    bool another_leads = sr_consensus_yield(consensus, timeout_ms);
     sr_rpc_drain(rpc, config->client.drain_timeout_ms);
-    sr_consensus_step_down(consensus, another_leads ? patience_ms : 0);
+    sr_consensus_step_down(consensus, another_leads ? timeout_ms : 0);
 }
 
 void sr_leave_for_restart(struct sr_rpc *rpc)

@@ -190,8 +190,8 @@ void watch_unblock(struct service_watches *watches, struct watch_stream *stream)
 
 /* ---- watch_live.c ---- */
 
-/* Deliver what is new to those that are live, until @until_ns. */
-void watch_live_read(struct service_watches *watches, struct sr_view *view, uint64_t until_ns);
+/* Deliver what is new to those that are live, until @deadline_ns. */
+void watch_live_read(struct service_watches *watches, struct sr_view *view, uint64_t deadline_ns);
 /* All live watchers have had everything up to this revision. */
 static inline int64_t watch_live_revision(const struct service_watches *watches)
 {

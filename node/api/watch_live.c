@@ -150,9 +150,9 @@ static void give_up_revision(struct service_watches *watches, int64_t revision)
     deliver_revision(watches, revision, true);
 }
 
-/* Deliver what @feed has, until @until_ns. SR_NOT_FOUND: that was all. SR_AGAIN: there is more.
+/* Deliver what @feed has, until @deadline_ns. SR_NOT_FOUND: that was all. SR_AGAIN: there is more.
  * Between two turns nothing is kept of a revision, since watchers may go meanwhile. */
-static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint64_t until_ns,
+static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint64_t deadline_ns,
                      struct sr_err *err)
 {
     int64_t revision = watches->next.revision; /* that what was found belongs to */
@@ -162,7 +162,7 @@ static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint
         struct sr_feed_event event;
         status = sr_feed_next(feed, &work, &event, err);
         watches->next = sr_feed_place(feed);
-        if (status == SR_AGAIN && sr_clock_monotonic_ns() < until_ns) {
+        if (status == SR_AGAIN && sr_clock_monotonic_ns() < deadline_ns) {
             work = STEP_EVENTS;
             status = SR_OK;
             continue;
@@ -173,7 +173,7 @@ static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint
         if (status == SR_NOT_FOUND || (status == SR_OK && event.revision != revision)) {
             deliver_revision(watches, revision, watches->is_long);
             watches->is_long = false;
-            if (status == SR_OK && sr_clock_monotonic_ns() >= until_ns) {
+            if (status == SR_OK && sr_clock_monotonic_ns() >= deadline_ns) {
                 watches->next = (struct sr_feed_place){.revision = event.revision};
                 return SR_AGAIN;
             }
@@ -208,7 +208,7 @@ static void drop_all(struct service_watches *watches)
     }
 }
 
-void watch_live_read(struct service_watches *watches, struct sr_view *view, uint64_t until_ns)
+void watch_live_read(struct service_watches *watches, struct sr_view *view, uint64_t deadline_ns)
 {
     if (watches->live_count == 0) {
         return;
@@ -222,7 +222,7 @@ void watch_live_read(struct service_watches *watches, struct sr_view *view, uint
     }
     struct sr_err err = {0};
     struct sr_feed *feed = sr_feed_open(view, watches->next, NULL);
-    int status = read_feed(watches, feed, until_ns, &err);
+    int status = read_feed(watches, feed, deadline_ns, &err);
     sr_feed_close(feed);
     if (status == SR_AGAIN) {
         watches->has_new_events = true;

@@ -58,12 +58,12 @@ static bool may_claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim 
                       enum sr_backup_rank rank)
 {
     const struct sr_backup_context *context = job->context;
-    bool patient = rank == SR_RANK_LEADER && !atomic_load(&job->wanted);
-    uint64_t patience_ns = patient ? timeout_ns(job) / 2 : 0;
+    bool defers = rank == SR_RANK_LEADER && !atomic_load(&job->wanted);
+    uint64_t grace_ns = defers ? timeout_ns(job) / 2 : 0;
     bool abandoned =
-        sr_backup_watch_check(&job->watch, claim, job_now_ns(job), timeout_ns(job) + patience_ns);
+        sr_backup_watch_check(&job->watch, claim, job_now_ns(job), timeout_ns(job) + grace_ns);
     if (claim == NULL) {
-        return job->due_since_ns != 0 && job_now_ns(job) - job->due_since_ns >= patience_ns;
+        return job->due_since_ns != 0 && job_now_ns(job) - job->due_since_ns >= grace_ns;
     }
     return abandoned || claim->member_id == context->member_id ||
            !context->env.is_member(context->env.arg, claim->member_id);

@@ -33,17 +33,17 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__OffsiteRecord 
 /* Whether @newest has been known here for a whole interval of the schedule, although its time is in
  * the future. Then a clock was or is wrong. A backup is due, or there would be none until that
  * time. */
-static bool is_due_by_patience(struct sr_backup_job *job, const Strongroom__OffsiteEntry *newest,
+static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__OffsiteEntry *newest,
                                uint64_t wall_ms)
 {
     const struct sr_schedule *schedule = &job->context->schedule;
-    uint64_t apart_ms = sr_schedule_next(schedule, wall_ms) - sr_schedule_last(schedule, wall_ms);
+    uint64_t interval_ms = sr_schedule_next(schedule, wall_ms) - sr_schedule_last(schedule, wall_ms);
     if (newest->sequence != job->seen_sequence) {
         job->seen_sequence = newest->sequence;
         job->seen_ns = job_now_ns(job);
     }
     return newest->begun_ms > wall_ms &&
-           job_now_ns(job) - job->seen_ns >= apart_ms * UINT64_C(1000000);
+           job_now_ns(job) - job->seen_ns >= interval_ms * UINT64_C(1000000);
 }
 
 static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__OffsiteChain *chain)
@@ -95,8 +95,8 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteReco
     const struct sr_backup_context *context = job->context;
     const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     uint64_t wall_ms = context->env.wall_ms(context->env.arg);
-    bool patient = newest != NULL && is_due_by_patience(job, newest, wall_ms);
-    return atomic_load(&job->wanted) || patient ||
+    bool is_overdue = newest != NULL && is_due_by_elapsed_time(job, newest, wall_ms);
+    return atomic_load(&job->wanted) || is_overdue ||
            (newest != NULL &&
             (newest->revision <= atomic_load(&job->needed_beyond) ||
              is_newest_lost(job, catalog, newest) || lacks_audit(job, catalog) ||

@@ -25,7 +25,7 @@
 #define TICK_MS 500
 /* A multiple of claim_timeout_ms. It is how long the member that made a backup has to begin its
  * test, besides the time that it takes. Results of others are looked for as often. */
-#define PATIENCE 10
+#define GRACE_FACTOR 10
 
 static uint64_t now_ns(const struct sr_restore_tests *tests)
 {
@@ -57,7 +57,7 @@ static bool is_ours(const struct restore_test_job *job, const Strongroom__Offsit
 /* How long to wait until the member that made @newest has tested it. It depends on how long the
  * backup and the last test took. The leader waits longer, and members do not all begin at the same
  * moment. */
-static uint64_t patience_ns(const struct restore_test_job *job,
+static uint64_t grace_period_ns(const struct restore_test_job *job,
                             const Strongroom__OffsiteRecord *catalog,
                             const Strongroom__OffsiteEntry *newest, enum sr_backup_rank rank)
 {
@@ -66,10 +66,10 @@ static uint64_t patience_ns(const struct restore_test_job *job,
     uint64_t backed_up_ms =
         newest->ended_ms > newest->begun_ms ? newest->ended_ms - newest->begun_ms : 0;
     uint64_t test_ms = tested == NULL ? 0 : tested->drill_duration_ms;
-    uint64_t least_ns = PATIENCE * timeout_ns(job->tests);
-    uint64_t patience = least_ns + 4 * (backed_up_ms + test_ms) * UINT64_C(1000000);
-    patience += patience / 8 * (options->member_id % 8);
-    return rank == SR_RANK_LEADER ? 2 * patience : patience;
+    uint64_t least_ns = GRACE_FACTOR * timeout_ns(job->tests);
+    uint64_t grace_ns = least_ns + 4 * (backed_up_ms + test_ms) * UINT64_C(1000000);
+    grace_ns += grace_ns / 8 * (options->member_id % 8);
+    return rank == SR_RANK_LEADER ? 2 * grace_ns : grace_ns;
 }
 
 /* Whether enough time has passed since the last test. A test with a time in the future had a wrong
@@ -94,7 +94,7 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__Offsite
 {
     const struct sr_restore_tests *tests = job->tests;
     bool is_turn = is_ours(job, newest) ||
-                   now_ns(tests) - job->seen_ns >= patience_ns(job, catalog, newest, rank);
+                   now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
     return tests->options.config->drill && newest->drilled_ms == 0 &&
            sr_backup_can_decrypt(catalog, newest) && is_turn && now_ns(tests) >= job->not_before_ns &&
            has_rested(job, catalog);
@@ -105,7 +105,7 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__Offsite
 static bool are_results_due(const struct restore_test_job *job,
                             const Strongroom__OffsiteEntry *newest)
 {
-    uint64_t every_ns = PATIENCE * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
+    uint64_t every_ns = GRACE_FACTOR * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
     return job->results_ns == 0 || now_ns(job->tests) - job->results_ns >= every_ns;
 }
 

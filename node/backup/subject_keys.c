@@ -263,7 +263,7 @@ static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool
 void sr_key_keeper_step(struct sr_key_keeper *keeper)
 {
     const struct sr_backup_env *env = &keeper->context->env;
-    uint64_t patience_ns = keeper->context->config->claim_timeout_ms * UINT64_C(1000000) / 2;
+    uint64_t grace_ns = keeper->context->config->claim_timeout_ms * UINT64_C(1000000) / 2;
     struct sr_err err = {0};
     bool is_alone = false;
     bool has_failed = false;
@@ -272,7 +272,7 @@ void sr_key_keeper_step(struct sr_key_keeper *keeper)
         return;
     }
     if (keeper->due_ns == 0) {
-        keeper->due_ns = env->monotonic_ns(env->arg) + patience_ns;
+        keeper->due_ns = env->monotonic_ns(env->arg) + grace_ns;
     }
     if ((!has_failed && (is_alone || env->rank(env->arg) == SR_RANK_LEADER)) ||
         env->monotonic_ns(env->arg) >= keeper->due_ns) {

@@ -226,9 +226,9 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
 /* Wait for the next round. False: the loop is stopping. */
 static bool wait_a_round(struct sr_controller_loop *loop, unsigned tick_ms)
 {
-    uint64_t until_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
     pthread_mutex_lock(&loop->mutex);
-    while (!loop->stopping && sr_clock_wait(&loop->changed, &loop->mutex, until_ns)) {
+    while (!loop->stopping && sr_clock_wait(&loop->changed, &loop->mutex, deadline_ns)) {
     }
     bool goes_on = !loop->stopping;
     pthread_mutex_unlock(&loop->mutex);

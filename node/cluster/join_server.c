@@ -21,9 +21,9 @@
 #include "storage/state/cluster.h"
 
 #define TRIES_MAX 5
-#define SLICE_MS  100
+#define POLL_INTERVAL_MS  100
 /* For all tries together. A node hangs up after 20 s of silence, and asks again. */
-#define PATIENCE_MS 15000
+#define TIMEOUT_MS 15000
 
 /* Serves one request at a time. Each has its own origin, so no claim waits for another. */
 struct claimer {
@@ -137,7 +137,7 @@ static enum sr_api_error claim(const struct request *request, uint64_t epoch,
         return SR_API_TOO_MANY_REQUESTS;
     }
     while (now_ms() < request->deadline_ms && !sr_bulk_is_stopped(request->bulk)) {
-        sr_mailbox_wait(&claimer->mailbox, SLICE_MS);
+        sr_mailbox_wait(&claimer->mailbox, POLL_INTERVAL_MS);
         if (take_result(claimer, &error)) {
             return error;
         }
@@ -301,7 +301,7 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
                               .bulk = bulk,
                               .message = message,
                               .client.has_name = sr_bulk_has_dns_name(bulk, message->name),
-                              .deadline_ms = now_ms() + PATIENCE_MS};
+                              .deadline_ms = now_ms() + TIMEOUT_MS};
     sr_token_claim(key, (const char *)message->token.data, message->token.len, request.client.claim);
     serve(&request);
     give_back(server, request.claimer);

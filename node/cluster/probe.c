@@ -16,7 +16,7 @@
 #include "node/peer/bulk.h"
 
 /* How long to try: a node that has just been started does not listen yet. */
-#define PATIENCE_NS (UINT64_C(3) * 1000 * 1000 * 1000)
+#define TIMEOUT_NS (UINT64_C(3) * 1000 * 1000 * 1000)
 #define PAUSE_MS    100
 
 struct probe {
@@ -61,9 +61,9 @@ static void *run_probe(void *arg)
     struct probe *probe = arg;
     struct sr_err err = {0};
     enum sr_api_error result = SR_API_NONE;
-    uint64_t until_ns = sr_clock_monotonic_ns() + PATIENCE_NS;
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + TIMEOUT_NS;
     int status = probe_member(probe, &err);
-    while (status != SR_OK && status != SR_CLOSED && sr_clock_monotonic_ns() < until_ns) {
+    while (status != SR_OK && status != SR_CLOSED && sr_clock_monotonic_ns() < deadline_ns) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
         status = probe_member(probe, &err);
     }

@@ -17,7 +17,7 @@
 #include "proto/rpc.pb-c.h"
 
 /* How long members may take to report on a check. */
-#define REPORTS_MS UINT64_C(20000)
+#define REPORT_TIMEOUT_MS UINT64_C(20000)
 
 static void quarantine(const struct sr_controller_options *options, uint64_t member, uint64_t index)
 {
@@ -52,10 +52,10 @@ static void compare_replicas(struct sr_replica_check *check,
             members[member_count++] = record->members[i]->id;
         }
     }
-    bool late = now_ms - check->checking_since_ms >= REPORTS_MS;
+    bool timed_out = now_ms - check->checking_since_ms >= REPORT_TIMEOUT_MS;
     enum sr_replicas found = sr_replicas_judge(reports, count, check->checking_index, members,
-                                               member_count, late, odd, &odd_count);
-    if (found == SR_REPLICAS_WAIT && !late) {
+                                               member_count, timed_out, odd, &odd_count);
+    if (found == SR_REPLICAS_WAIT && !timed_out) {
         return;
     }
     if (found == SR_REPLICAS_EQUAL) {

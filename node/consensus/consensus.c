@@ -254,12 +254,12 @@ void sr_consensus_stop(struct sr_consensus *consensus)
 /* Wait until this node does not lead. With @another, wait until another member leads. */
 static bool await_other_leader(struct sr_consensus *consensus, bool another, unsigned timeout_ms)
 {
-    uint64_t until_ns = sr_clock_monotonic_ns() + timeout_ms * UINT64_C(1000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + timeout_ms * UINT64_C(1000000);
     const struct sr_consensus_info *info = &consensus->info;
     pthread_mutex_lock(consensus->info_mutex);
     bool done = false;
     while (!(done = !info->is_leader && (!another || info->leader != 0)) && info->voters > 1 &&
-           sr_clock_wait(&consensus->info_changed, consensus->info_mutex, until_ns)) {
+           sr_clock_wait(&consensus->info_changed, consensus->info_mutex, deadline_ns)) {
     }
     pthread_mutex_unlock(consensus->info_mutex);
     return done;
@@ -294,9 +294,9 @@ void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member)
  * leads. A loop that is only busy does not count. */
 static bool does_loop_hang(const struct sr_consensus *consensus)
 {
-    uint64_t patience_ms = 2 * consensus->options.election_timeout_ms + consensus->options.tick_ms;
-    return sr_raftlog_waits_ms(consensus->options.log) >= SR_DISK_PATIENCE_MS &&
-           sr_clock_monotonic_ns() / 1000000u > atomic_load(&consensus->info_at_ms) + patience_ms;
+    uint64_t timeout_ms = 2 * consensus->options.election_timeout_ms + consensus->options.tick_ms;
+    return sr_raftlog_waits_ms(consensus->options.log) >= SR_DISK_STALL_TIMEOUT_MS &&
+           sr_clock_monotonic_ns() / 1000000u > atomic_load(&consensus->info_at_ms) + timeout_ms;
 }
 
 /* Whether a new write would wait in vain. No write is answered before our own log has it. If

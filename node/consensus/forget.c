@@ -13,7 +13,7 @@
 #include "storage/keys/seal.h"
 
 /* How long members that lag are waited for. */
-#define PATIENCE_MS    10000
+#define LAG_TIMEOUT_MS    10000
 #define ENTRY_PAUSE_MS 300
 
 bool sr_consensus_forget(struct sr_consensus *consensus, uint64_t index)
@@ -43,7 +43,7 @@ static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
         return;
     }
     forgetting->entry_after_ms =
-        now_ms + (now_ms - forgetting->since_ms < PATIENCE_MS ? ENTRY_PAUSE_MS : PATIENCE_MS);
+        now_ms + (now_ms - forgetting->since_ms < LAG_TIMEOUT_MS ? ENTRY_PAUSE_MS : LAG_TIMEOUT_MS);
     Strongroom__Check check = STRONGROOM__CHECK__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
@@ -90,7 +90,7 @@ void sr_consensus_forget_tick(struct sr_consensus *consensus)
     enum sr_forgetting state = SR_FORGET_WAITS;
     if (last == 0 || consensus->info.last_index <= last) {
         state = SR_FORGET_NEEDS_ENTRY;
-    } else if (!is_needed(consensus, last) || now_ms - forgetting->since_ms > PATIENCE_MS) {
+    } else if (!is_needed(consensus, last) || now_ms - forgetting->since_ms > LAG_TIMEOUT_MS) {
         state = sr_core_forget(consensus->core, last);
     }
     if (state == SR_FORGET_NEEDS_ENTRY) {

@@ -25,7 +25,7 @@
 #include "node/net/tls_internal.h"
 
 /* How long to wait, at the end, until the other side has closed too. */
-#define GOODBYE_MS 1000
+#define SHUTDOWN_TIMEOUT_MS 1000
 
 static uint64_t deadline_after(unsigned timeout_ms)
 {
@@ -63,7 +63,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
         uint64_t left_ms = deadline_ms - now_ms;
         struct pollfd watched = {.fd = blocking->fd, .events = events};
         int ready =
-            poll(&watched, 1, left_ms < BLOCKING_SLICE_MS ? (int)left_ms : BLOCKING_SLICE_MS);
+            poll(&watched, 1, left_ms < BLOCKING_POLL_MS ? (int)left_ms : BLOCKING_POLL_MS);
         if (ready > 0) {
             return SR_OK;
         }
@@ -315,7 +315,7 @@ static void say_goodbye(struct sr_blocking *blocking)
         return;
     }
     char discarded[512];
-    uint64_t deadline_ms = deadline_after(GOODBYE_MS);
+    uint64_t deadline_ms = deadline_after(SHUTDOWN_TIMEOUT_MS);
     while (wait_for(blocking, POLLIN, deadline_ms, NULL) == SR_OK) {
         ssize_t got = recv(blocking->fd, discarded, sizeof(discarded), 0);
         if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {

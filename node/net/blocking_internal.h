@@ -9,7 +9,7 @@
 #include "node/net/blocking.h"
 #include "node/net/tls_internal.h"
 
-#define BLOCKING_SLICE_MS 100
+#define BLOCKING_POLL_MS 100
 
 struct sr_blocking {
     int fd;

@@ -99,7 +99,7 @@ static void wait_for_sockets(const struct relay *relay)
     struct pollfd sockets[] = {
         {.fd = relay->plain_events != 0 ? relay->fd : -1, .events = relay->plain_events},
         {.fd = relay->tls_events != 0 ? relay->blocking->fd : -1, .events = relay->tls_events}};
-    (void)poll(sockets, 2, BLOCKING_SLICE_MS);
+    (void)poll(sockets, 2, BLOCKING_POLL_MS);
 }
 
 int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err)

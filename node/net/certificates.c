@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 
-#define LOOK_EVERY_MS     5000
+#define POLL_INTERVAL_MS     5000
 #define DAY_S             86400
 #define WARNING_DAYS      30
 #define LIST_WARNING_DAYS 2 /* many CAs write lists for a week */
@@ -261,10 +261,10 @@ static void *watch_certificates(void *arg)
     while (!certificates->is_stopping) {
         pthread_mutex_unlock(&certificates->mutex);
         sr_certificates_look(certificates);
-        uint64_t until_ns = sr_clock_monotonic_ns() + LOOK_EVERY_MS * UINT64_C(1000000);
+        uint64_t deadline_ns = sr_clock_monotonic_ns() + POLL_INTERVAL_MS * UINT64_C(1000000);
         pthread_mutex_lock(&certificates->mutex);
         while (!certificates->is_stopping &&
-               sr_clock_wait(&certificates->changed, &certificates->mutex, until_ns)) {
+               sr_clock_wait(&certificates->changed, &certificates->mutex, deadline_ns)) {
         }
     }
     pthread_mutex_unlock(&certificates->mutex);

@@ -181,9 +181,9 @@ struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_t
     stream->is_server = true;
     stream->state = STREAM_SHAKING;
     stream->ssl = stream_ssl_new(stream);
-    stream_start_timer(stream, handshake_timeout_ms < SR_SILENCE_TIMEOUT_MS
+    stream_start_timer(stream, handshake_timeout_ms < SR_FIRST_BYTE_TIMEOUT_MS
                                    ? handshake_timeout_ms
-                                   : SR_SILENCE_TIMEOUT_MS);
+                                   : SR_FIRST_BYTE_TIMEOUT_MS);
     stream->shaken_by_ms = uv_now(loop) + handshake_timeout_ms;
     stream_start_reading(stream);
     return stream;

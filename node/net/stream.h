@@ -42,7 +42,7 @@ struct sr_stream_events {
 };
 
 /* Take over the connected socket @fd and do the TLS handshake as the server. A client that says
- * nothing gets only SR_SILENCE_TIMEOUT_MS, not the whole time for the handshake. NULL with @err
+ * nothing gets only SR_FIRST_BYTE_TIMEOUT_MS, not the whole time for the handshake. NULL with @err
  * when libuv does not take the socket; @fd is closed then, too. */
 struct sr_stream *sr_stream_accept(uv_loop_t *loop, uv_os_sock_t fd, struct sr_tls *tls,
                                    uint64_t handshake_timeout_ms,

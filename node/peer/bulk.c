@@ -17,13 +17,13 @@
 /* For looking up the name, connecting and TLS. */
 #define CONNECT_TIMEOUT_MS 10000
 /* How long the other side may take before its next frame begins. */
-#define SILENCE_MAX_MS 20000
+#define IDLE_TIMEOUT_MS 20000
 #define LENGTH_BYTES   ((size_t)4)
 
 /* How long @size bytes may take, all together. */
-static unsigned time_for(size_t size)
+static unsigned timeout_for(size_t size)
 {
-    return SILENCE_MAX_MS + (unsigned)(size * 1000 / SR_PEER_BULK_RATE_MIN);
+    return IDLE_TIMEOUT_MS + (unsigned)(size * 1000 / SR_PEER_BULK_RATE_MIN);
 }
 
 struct sr_bulk {
@@ -65,14 +65,14 @@ int sr_bulk_send(struct sr_bulk *bulk, const Strongroom__Envelope *envelope,
     sr_buf_clear(&bulk->out);
     sr_frame_append(&bulk->out, envelope, &payload, 1);
     return sr_blocking_write(bulk->blocking, bulk->out.data, bulk->out.size,
-                             time_for(bulk->out.size), err);
+                             timeout_for(bulk->out.size), err);
 }
 
 int sr_bulk_receive(struct sr_bulk *bulk, struct sr_frame *ret_frame, struct sr_err *err)
 {
     sr_buf_clear(&bulk->in);
     int status = sr_blocking_read(bulk->blocking, sr_buf_extend(&bulk->in, LENGTH_BYTES),
-                                  LENGTH_BYTES, SILENCE_MAX_MS, err);
+                                  LENGTH_BYTES, IDLE_TIMEOUT_MS, err);
     if (status != SR_OK) {
         return status;
     }
@@ -82,7 +82,7 @@ int sr_bulk_receive(struct sr_bulk *bulk, struct sr_frame *ret_frame, struct sr_
                           SR_PEER_FRAME_BYTES_MAX);
     }
     status = sr_blocking_read(bulk->blocking, sr_buf_extend(&bulk->in, total), total,
-                              time_for(total), err);
+                              timeout_for(total), err);
     if (status != SR_OK) {
         return status;
     }

@@ -17,7 +17,7 @@
 #include "node/peer/peers_internal.h"
 
 #define DRAINING_TICKS_MAX 2
-#define GREETING_TICKS_MAX (DRAINING_TICKS_MAX + GREET_TIMEOUT_MS / PING_INTERVAL_MS)
+#define GREETING_TICKS_MAX (DRAINING_TICKS_MAX + HELLO_TIMEOUT_MS / PING_INTERVAL_MS)
 #define REST_TICKS         10
 
 static void ignore_open(void *arg, struct sr_stream *stream)

@@ -323,7 +323,7 @@ void incoming_accept(void *arg, uv_os_sock_t fd)
 void incoming_tick(struct incoming *incoming, uint64_t now_ns)
 {
     link_input_trim(&incoming->input);
-    if (!incoming->is_ending && now_ns - incoming->last_receive_ns > SILENCE_MAX_NS) {
+    if (!incoming->is_ending && now_ns - incoming->last_receive_ns > LINK_IDLE_TIMEOUT_NS) {
         end_with_warning(incoming, "silent for too long");
     } else if (!incoming->is_ending &&
                handover_is_overdue(incoming->stream, &incoming->dropped_ca_ticks)) {

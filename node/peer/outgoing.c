@@ -81,7 +81,7 @@ static void on_open(void *arg, struct sr_stream *stream)
     outgoing->state = OUTGOING_GREETING;
     outgoing->session = (uint64_t)outgoing->peers->process << 32 | (draw_number() >> 32);
     outgoing->greeted_ns = sr_clock_monotonic_ns();
-    uv_timer_start(&outgoing->timer, on_timer, GREET_TIMEOUT_MS / 10, GREET_TIMEOUT_MS / 10);
+    uv_timer_start(&outgoing->timer, on_timer, HELLO_TIMEOUT_MS / 10, HELLO_TIMEOUT_MS / 10);
     link_send_hello(outgoing->peers, stream, outgoing->member->id, outgoing->session);
 }
 
@@ -275,7 +275,7 @@ static void on_timer(uv_timer_t *timer)
         outgoing_start(outgoing);
         return;
     }
-    if (sr_clock_monotonic_ns() - outgoing->greeted_ns < GREET_TIMEOUT_MS * UINT64_C(1000000)) {
+    if (sr_clock_monotonic_ns() - outgoing->greeted_ns < HELLO_TIMEOUT_MS * UINT64_C(1000000)) {
         return;
     }
     struct sr_err err;

@@ -190,7 +190,7 @@ void sr_peers_close(struct sr_peers *peers, void (*done)(void *arg), void *arg)
     peers->done_arg = arg;
     sr_listener_close(peers->listener, on_listener_closed, peers);
     close_links(peers, false);
-    uv_timer_start(&peers->tick, on_farewell_over, FAREWELL_MS, 0);
+    uv_timer_start(&peers->tick, on_farewell_over, LINK_CLOSE_TIMEOUT_MS, 0);
 }
 
 /* Messages that came with a later feature level. A member with an earlier one would take them for

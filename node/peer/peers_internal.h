@@ -38,10 +38,10 @@
 /* A link is dead after this many pings without an answer, unless its backlog still shrinks. */
 #define PINGS_OUTSTANDING_MAX 5
 /* The other side pings each second. Its connection is dead after this time without a byte. */
-#define SILENCE_MAX_NS ((uint64_t)10 * 1000 * 1000 * 1000)
+#define LINK_IDLE_TIMEOUT_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 /* For connecting and TLS, and then for the hello and its answer. */
 #define CONNECT_TIMEOUT_MS 3000
-#define GREET_TIMEOUT_MS   3000
+#define HELLO_TIMEOUT_MS   3000
 #define BACKOFF_MIN_MS     50
 #define BACKOFF_MAX_MS     2000
 /* The largest frame before the hello is accepted. */
@@ -51,7 +51,7 @@
 #define STRANGERS_MAX  128
 #define NEIGHBOURS_MAX 32
 /* How long links may take, at the end, to send what is queued. */
-#define FAREWELL_MS 500
+#define LINK_CLOSE_TIMEOUT_MS 500
 #define REASON_MAX  256
 
 /* Cuts a byte stream into frames. Whole frames are not copied. Only a frame that comes in several

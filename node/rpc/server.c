@@ -109,14 +109,14 @@ void sr_rpc_drain(struct sr_rpc *rpc, unsigned timeout_ms)
     if (!rpc->running || rpc->drained) {
         return;
     }
-    uint64_t until_ns = sr_clock_monotonic_ns() + timeout_ms * UINT64_C(1000000);
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + timeout_ms * UINT64_C(1000000);
     rpc->drained = true;
     rpc->undrained = rpc->loop_count;
     for (unsigned i = 0; i < rpc->loop_count; i++) {
         rpc_loop_post(&rpc->loops[i], &rpc->loops[i].drain_message);
     }
     pthread_mutex_lock(&rpc->drain_mutex);
-    while (rpc->undrained > 0 && sr_clock_wait(&rpc->drain_cond, &rpc->drain_mutex, until_ns)) {
+    while (rpc->undrained > 0 && sr_clock_wait(&rpc->drain_cond, &rpc->drain_mutex, deadline_ns)) {
     }
     pthread_mutex_unlock(&rpc->drain_mutex);
 }

@@ -14,15 +14,15 @@
 #include "storage/target/detached_internal.h"
 
 /* How long a cancelled call, or one that cleans up, still gets. */
-#define LAST_WORDS_MS 2000
-#define LOOK_MS       200 /* look this often for progress and cancellation */
+#define CANCEL_GRACE_MS 2000
+#define POLL_MS       200 /* look this often for progress and cancellation */
 
 struct detached {
     struct sr_target base;
     struct sr_detached_worker *worker;
     pthread_t thread;
     bool has_thread;
-    unsigned patience_ms;
+    unsigned timeout_ms;
 };
 
 /* ---- Asking ---- */
@@ -35,7 +35,7 @@ static struct detached *detached_of(struct sr_target *target)
     return (struct detached *)target;
 }
 
-static struct timespec later(unsigned ms)
+static struct timespec deadline_after(unsigned ms)
 {
     struct timespec at;
     clock_gettime(CLOCK_MONOTONIC, &at);
@@ -46,25 +46,25 @@ static struct timespec later(unsigned ms)
 }
 
 /* How much longer to wait for an answer. Lock held. */
-struct patience {
+struct timer {
     unsigned left_ms;
     unsigned long long moved_bytes;
     bool is_cancelled;
 };
 
-static void wait_a_little(struct detached *detached, struct patience *patience)
+static void wait_for_progress(struct detached *detached, struct timer *timer)
 {
     struct sr_detached_worker *worker = detached->worker;
-    struct timespec at = later(LOOK_MS);
+    struct timespec at = deadline_after(POLL_MS);
     unsigned long long moved = atomic_load(&worker->inner->moved_bytes);
     bool slept = pthread_cond_timedwait(&worker->changed, &worker->mutex, &at) != 0;
-    patience->left_ms -= slept ? (patience->left_ms < LOOK_MS ? patience->left_ms : LOOK_MS) : 0;
-    if (atomic_load(&detached->base.cancelled) && !patience->is_cancelled) {
-        patience->is_cancelled = true;
-        patience->left_ms = patience->left_ms < LAST_WORDS_MS ? patience->left_ms : LAST_WORDS_MS;
-    } else if (moved != patience->moved_bytes && !patience->is_cancelled) {
-        patience->moved_bytes = moved;
-        patience->left_ms = detached->patience_ms;
+    timer->left_ms -= slept ? (timer->left_ms < POLL_MS ? timer->left_ms : POLL_MS) : 0;
+    if (atomic_load(&detached->base.cancelled) && !timer->is_cancelled) {
+        timer->is_cancelled = true;
+        timer->left_ms = timer->left_ms < CANCEL_GRACE_MS ? timer->left_ms : CANCEL_GRACE_MS;
+    } else if (moved != timer->moved_bytes && !timer->is_cancelled) {
+        timer->moved_bytes = moved;
+        timer->left_ms = detached->timeout_ms;
     }
 }
 
@@ -84,11 +84,11 @@ static void deliver_chunk(struct sr_detached_worker *worker, chunk_cb on_chunk, 
     pthread_cond_broadcast(&worker->changed);
 }
 
-static int abandon_job(struct detached *detached, const struct patience *patience, struct sr_err *err)
+static int abandon_job(struct detached *detached, const struct timer *timer, struct sr_err *err)
 {
     detached->worker->abandoned = true;
     pthread_cond_broadcast(&detached->worker->changed);
-    return patience->is_cancelled ? sr_err_set(err, SR_CLOSED, "the node stops")
+    return timer->is_cancelled ? sr_err_set(err, SR_CLOSED, "the node stops")
                                   : sr_err_set(err, SR_TIMEOUT, "the file system does not answer");
 }
 
@@ -96,15 +96,15 @@ static int abandon_job(struct detached *detached, const struct patience *patienc
 static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct sr_err *err)
 {
     struct sr_detached_worker *worker = detached->worker;
-    struct patience patience = {.left_ms = detached->patience_ms};
+    struct timer timer = {.left_ms = detached->timeout_ms};
     while (worker->state != DONE) {
         if (worker->state == CHUNK_READY) {
             deliver_chunk(worker, on_chunk, arg);
-            patience.left_ms = detached->patience_ms;
-        } else if (patience.left_ms == 0) {
-            return abandon_job(detached, &patience, err);
+            timer.left_ms = detached->timeout_ms;
+        } else if (timer.left_ms == 0) {
+            return abandon_job(detached, &timer, err);
         } else {
-            wait_a_little(detached, &patience);
+            wait_for_progress(detached, &timer);
         }
     }
     worker->state = IDLE;
@@ -301,7 +301,7 @@ static const struct sr_target_kind detached_kind = {
     .clean = detached_clean,
 };
 
-struct sr_target *sr_target_detach(struct sr_target *inner, unsigned patience_ms)
+struct sr_target *sr_target_detach(struct sr_target *inner, unsigned timeout_ms)
 {
     pthread_condattr_t attributes;
     struct detached *detached = sr_zalloc(sizeof(*detached));
@@ -315,6 +315,6 @@ struct sr_target *sr_target_detach(struct sr_target *inner, unsigned patience_ms
     detached->base.kind = &detached_kind;
     memcpy(detached->base.region, inner->region, sizeof(inner->region));
     detached->worker = worker;
-    detached->patience_ms = patience_ms;
+    detached->timeout_ms = timeout_ms;
     return &detached->base;
 }

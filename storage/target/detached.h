@@ -16,8 +16,8 @@
 #include "storage/target/target_impl.h"
 
 /* Wrap @inner, which now belongs to the new target. Calls fail with SR_TIMEOUT when nothing has
- * moved for @patience_ms, and with SR_CLOSED soon after sr_target_cancel. The first call starts the
+ * moved for @timeout_ms, and with SR_CLOSED soon after sr_target_cancel. The first call starts the
  * thread. */
-struct sr_target *sr_target_detach(struct sr_target *inner, unsigned patience_ms);
+struct sr_target *sr_target_detach(struct sr_target *inner, unsigned timeout_ms);
 
 #endif

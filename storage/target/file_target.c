@@ -27,7 +27,7 @@
 
 /* How long a call may take without progress. It is long, because a network file system has timeouts
  * of its own, and continues when its server is back. */
-#define PATIENCE_MS 600000
+#define STALL_TIMEOUT_MS 600000
 
 /* ---- Errors ---- */
 
@@ -350,6 +350,6 @@ int sr_target_open_file(const struct sr_target_config *config, struct sr_target 
         sr_free(target);
         return sr_err_set(err, SR_INVALID, "the path is too long");
     }
-    *ret = sr_target_detach(&target->base, PATIENCE_MS);
+    *ret = sr_target_detach(&target->base, STALL_TIMEOUT_MS);
     return SR_OK;
 }

@@ -146,9 +146,9 @@ static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_o
     if (exchange->cancelled != NULL && atomic_load(exchange->cancelled)) {
         return 1;
     }
-    exchange->impatience = sr_patience_look(
-        &exchange->patience, (uint64_t)down + arrived(exchange, up), sr_clock_monotonic_ns());
-    return exchange->impatience != NULL;
+    exchange->stall_reason = sr_stall_detector_check(
+        &exchange->stall_detector, (uint64_t)down + arrived(exchange, up), sr_clock_monotonic_ns());
+    return exchange->stall_reason != NULL;
 }
 
 /* ---- Start ---- */
@@ -224,19 +224,19 @@ static void clear(struct sr_http_exchange *exchange)
     exchange->received_bytes = 0;
     exchange->body_offset = 0;
     exchange->response_too_large = false;
-    exchange->impatience = NULL;
+    exchange->stall_reason = NULL;
 }
 
 int sr_http_start(struct sr_http *http, struct sr_http_exchange *exchange, struct sr_err *err)
 {
     sr_check(exchange->curl == NULL);
     clear(exchange);
-    exchange->cancelled = exchange->despite_cancel ? NULL : http->options.cancelled;
+    exchange->cancelled = exchange->ignore_cancel ? NULL : http->options.cancelled;
     /* Connecting has a limit of its own. */
-    sr_patience_begin(&exchange->patience,
+    sr_stall_detector_init(&exchange->stall_detector,
                       sr_clock_monotonic_ns() + http->options.connect_timeout_ms * MS_NS,
                       http->options.stall_timeout_ms + exchange->body_size / BYTES_PER_MS,
-                      exchange->bytes_per_second, exchange->assembles);
+                      exchange->bytes_per_second, exchange->is_long_running);
     CURL *curl = curl_easy_init();
     sr_check(curl != NULL);
     if (!set_method(curl, exchange) || !set_connection(curl, &http->options) ||
@@ -274,9 +274,9 @@ static unsigned take_finished(struct sr_http *http)
             CURLcode result = message->data.result; /* gone with the handle */
             curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&exchange);
             detach(http, exchange);
-            if (exchange->impatience != NULL) {
+            if (exchange->stall_reason != NULL) {
                 result = CURLE_OPERATION_TIMEDOUT;
-                snprintf(exchange->reason, sizeof(exchange->reason), "%s", exchange->impatience);
+                snprintf(exchange->reason, sizeof(exchange->reason), "%s", exchange->stall_reason);
             }
             exchange->result = result;
             exchange->done = true;

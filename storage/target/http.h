@@ -62,8 +62,8 @@ struct sr_http_exchange {
     size_t body_size;
     uint64_t bytes_per_second; /* of a body, either way; 0: no limit */
     unsigned timeout_ms;       /* for all of it; 0: none */
-    bool despite_cancel;       /* goes on when options.cancelled is set */
-    bool assembles;            /* the answer may take minutes (patience.h) */
+    bool ignore_cancel;       /* goes on when options.cancelled is set */
+    bool is_long_running;            /* the answer may take minutes (patience.h) */
     /* Receives the body of a successful answer piece by piece; NULL: it goes into answer.body. Any
      * result but SR_OK ends the exchange and is stored in take_status. */
     int (*take)(void *arg, const struct sr_http_response *response, const void *data, size_t size);
@@ -83,8 +83,8 @@ struct sr_http_exchange {
     CURL *curl;
     size_t body_offset;
     const atomic_bool *cancelled;
-    struct sr_patience patience;
-    const char *impatience; /* why we stopped waiting; NULL: we did not */
+    struct sr_stall_detector stall_detector;
+    const char *stall_reason; /* why we stopped waiting; NULL: we did not */
     bool response_too_large;
 };
 

@@ -10,24 +10,24 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct sr_patience {
+struct sr_stall_detector {
     uint64_t stall_ns;  /* the longest time without progress */
     uint64_t window_ns; /* in each window of this length, more than */
     uint64_t window_bytes;
     /* Own. */
-    uint64_t moved_ns;
+    uint64_t last_progress_ns;
     uint64_t bytes;
-    uint64_t begun_ns; /* the window */
-    uint64_t begun_bytes;
+    uint64_t window_start_ns; /* the window */
+    uint64_t window_start_bytes;
 };
 
 /* Begin at @now_ns, with nothing moved yet. @bytes_per_second: the rate limit of the transfer; 0:
- * none. @assembles: the server assembles something large. It may take up to an hour, if it sends
+ * none. @is_long_running: the server assembles something large. It may take up to an hour, if it sends
  * something at least every 10 minutes. */
-void sr_patience_begin(struct sr_patience *patience, uint64_t now_ns, uint64_t stall_ms,
-                       uint64_t bytes_per_second, bool assembles);
+void sr_stall_detector_init(struct sr_stall_detector *detector, uint64_t now_ns, uint64_t stall_ms,
+                       uint64_t bytes_per_second, bool is_long_running);
 /* @bytes have moved so far, in both directions together. NULL: keep waiting. Otherwise the reason
  * to stop, in words. */
-const char *sr_patience_look(struct sr_patience *patience, uint64_t bytes, uint64_t now_ns);
+const char *sr_stall_detector_check(struct sr_stall_detector *detector, uint64_t bytes, uint64_t now_ns);
 
 #endif

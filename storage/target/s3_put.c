@@ -184,7 +184,7 @@ static int complete_upload(struct sr_s3_put *put, struct sr_err *err)
     struct sr_buf parts = list_parts(put);
     struct sr_s3_request request = {.method = SR_HTTP_POST,
                                     .address = upload_address(put),
-                                    .assembles = true,
+                                    .is_long_running = true,
                                     .body = parts.data,
                                     .body_size = parts.size};
     int status = sr_s3_request_run(put->s3, &request, err);
@@ -203,10 +203,10 @@ static int complete_upload(struct sr_s3_put *put, struct sr_err *err)
     return status;
 }
 
-static void end_upload(struct sr_s3_put *put, bool briefly)
+static void end_upload(struct sr_s3_put *put, bool best_effort)
 {
     struct sr_s3_request request = {
-        .method = SR_HTTP_DELETE, .address = upload_address(put), .last_words = briefly};
+        .method = SR_HTTP_DELETE, .address = upload_address(put), .best_effort = best_effort};
     sr_s3_request_run(put->s3, &request, NULL);
     sr_s3_request_close(&request);
 }
@@ -214,11 +214,11 @@ static void end_upload(struct sr_s3_put *put, bool briefly)
 /* @status: why the put ends. If the target could not be reached, do not wait for it again. */
 static void discard(struct sr_s3_put *put, int status)
 {
-    bool briefly = atomic_load(&put->s3->base.cancelled) || status == SR_NETWORK ||
+    bool best_effort = atomic_load(&put->s3->base.cancelled) || status == SR_NETWORK ||
                    status == SR_TIMEOUT || status == SR_CLOSED;
     sr_s3_parts_close(put);
     if (put->upload[0] != 0) {
-        end_upload(put, briefly);
+        end_upload(put, best_effort);
     }
     sr_free(put);
 }

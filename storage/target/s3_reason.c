@@ -74,7 +74,7 @@ void sr_s3_ask_why(struct sr_s3_request *head)
 {
     struct sr_s3_request get = {.method = SR_HTTP_GET,
                                 .address = sr_strdup(head->address),
-                                .last_words = true,
+                                .best_effort = true,
                                 .prepare = add_range,
                                 .take = want_nothing};
     if (sr_s3_request_run(head->s3, &get, NULL) == SR_REJECTED) {

@@ -22,7 +22,7 @@
 #include "storage/target/s3.h"
 
 #define MS_NS         ((uint64_t)1000000)
-#define LAST_WORDS_MS 3000
+#define BEST_EFFORT_TIMEOUT_MS 3000
 /* Read credentials again when they expire within this time. */
 #define EXPIRY_MARGIN_MS ((uint64_t)5 * 60 * 1000)
 /* But wait at least this long between two reads: some sources only give credentials that expire
@@ -169,7 +169,7 @@ static void attempt(struct sr_s3_request *request)
 {
     struct sr_s3 *s3 = request->s3;
     struct sr_http_exchange *exchange = &request->exchange;
-    if (atomic_load(&s3->base.cancelled) && !request->last_words) {
+    if (atomic_load(&s3->base.cancelled) && !request->best_effort) {
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node stops"));
         return;
     }
@@ -189,9 +189,9 @@ static void attempt(struct sr_s3_request *request)
     exchange->body = request->body;
     exchange->body_size = request->body_size;
     exchange->bytes_per_second = request->bytes_per_second;
-    exchange->timeout_ms = request->last_words ? LAST_WORDS_MS : 0;
-    exchange->despite_cancel = request->last_words;
-    exchange->assembles = request->assembles;
+    exchange->timeout_ms = request->best_effort ? BEST_EFFORT_TIMEOUT_MS : 0;
+    exchange->ignore_cancel = request->best_effort;
+    exchange->is_long_running = request->is_long_running;
     exchange->take = request->take;
     exchange->take_arg = request->arg;
     exchange->moved_bytes = &s3->base.moved_bytes;
@@ -241,7 +241,7 @@ static struct sr_verdict judge_response(struct sr_s3_request *request, struct sr
 static bool put_off(struct sr_s3_request *request)
 {
     uint64_t random = 0;
-    if (!request->verdict.retry || request->last_words) {
+    if (!request->verdict.retry || request->best_effort) {
         return false;
     }
     /* With new credentials it is a new request, so it is tried even after the last attempt. */

@@ -169,8 +169,8 @@ size_t sr_core_gathers(const struct sr_core *core)
 
 unsigned sr_core_gathers_ms(const struct sr_core *core)
 {
-    sr_check(core->batches.gather.until_ns > core->turn_ns);
-    return (unsigned)((core->batches.gather.until_ns - core->turn_ns + 999999) / 1000000);
+    sr_check(core->batches.gather.deadline_ns > core->turn_ns);
+    return (unsigned)((core->batches.gather.deadline_ns - core->turn_ns + 999999) / 1000000);
 }
 
 void sr_core_batches_propose(struct sr_core *core)

@@ -21,7 +21,7 @@ static size_t less(size_t count, size_t by)
 void sr_gather_came(struct sr_gather *gather, size_t count, size_t bytes, uint64_t now_ns)
 {
     if (gather->waiting == 0) {
-        gather->until_ns = now_ns + gather->delay_ns;
+        gather->deadline_ns = now_ns + gather->delay_ns;
     }
     gather->waiting += count;
     gather->waiting_bytes += bytes;
@@ -47,7 +47,7 @@ size_t sr_gather_missing(const struct sr_gather *gather, uint64_t now_ns)
     size_t group = gather->waiting + gather->under_way + gather->expected;
 
     if (gather->waiting == 0 || group < GROUP_MIN || gather->waiting_bytes >= ENOUGH_BYTES ||
-        now_ns >= gather->until_ns) {
+        now_ns >= gather->deadline_ns) {
         return 0;
     }
     return less(group < ENOUGH ? group : ENOUGH, gather->waiting);

@@ -14,7 +14,7 @@
 /* It begins as zeros, but for delay_ns. */
 struct sr_gather {
     uint64_t delay_ns; /* the longest wait; 0: nobody waits */
-    uint64_t until_ns;
+    uint64_t deadline_ns;
     uint64_t committed_ns;
     size_t under_way; /* commands that have left, and are not committed */
     size_t expected;  /* answered, and not back yet */
@@ -28,7 +28,7 @@ void sr_gather_came(struct sr_gather *gather, size_t count, size_t bytes, uint64
 void sr_gather_left(struct sr_gather *gather);
 /* @count commands that left here are committed. */
 void sr_gather_committed(struct sr_gather *gather, size_t count, uint64_t now_ns);
-/* For how many more the waiting ones wait. 0: they may leave, as always from until_ns on. */
+/* For how many more the waiting ones wait. 0: they may leave, as always from deadline_ns on. */
 size_t sr_gather_missing(const struct sr_gather *gather, uint64_t now_ns);
 
 #endif

@@ -108,7 +108,7 @@ void sr_core_boot_close(struct sr_core *core);
 
 /* raft_io.c */
 void sr_core_io_init(struct sr_core *core);
-/* Whether the oldest write to the log has waited for the disk for SR_DISK_PATIENCE_MS. */
+/* Whether the oldest write to the log has waited for the disk for SR_DISK_STALL_TIMEOUT_MS. */
 bool sr_core_log_hangs(const struct sr_core *core);
 /* Make libraft's term and vote durable. */
 int sr_core_write_vote(struct sr_core *core);

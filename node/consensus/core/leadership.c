@@ -166,7 +166,7 @@ static void transfer_leadership(struct sr_core *core, raft_index least, const ch
 void sr_core_move_leader(struct sr_core *core, uint64_t member)
 {
     core->move_to = member;
-    core->move_until_ms = core->env.now_ns(core->env.arg) / 1000000u + SR_REQUEST_TIMEOUT_MS;
+    core->move_deadline_ms = core->env.now_ns(core->env.arg) / 1000000u + SR_REQUEST_TIMEOUT_MS;
 }
 
 /* Transfer leadership as asked, but not to a voter that is down: libraft would take no proposals
@@ -177,7 +177,7 @@ static void move(struct sr_core *core)
         return;
     }
     const struct sr_core_peer *peer = sr_core_peer(core, core->move_to);
-    if (peer == NULL || !sr_core_leads(core) || core->now_ms >= core->move_until_ms) {
+    if (peer == NULL || !sr_core_leads(core) || core->now_ms >= core->move_deadline_ms) {
         core->move_to = 0;
         return;
     }

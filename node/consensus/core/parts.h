@@ -368,7 +368,7 @@ struct sr_core {
     struct sr_core_space space;
     struct sr_core_doubt doubt;
     uint64_t move_to; /* the member that shall lead; 0: any */
-    uint64_t move_until_ms;
+    uint64_t move_deadline_ms;
 
     /* Scratch memory of the codec, large enough for any message. */
     Strongroom__Entry *entries;

@@ -189,7 +189,7 @@ void sr_core_op_done(struct sr_core *core, struct sr_core_op *op)
 bool sr_core_log_hangs(const struct sr_core *core)
 {
     return core->ops != NULL && !core->log_full &&
-           core->now_ms - core->ops->queued_ms >= SR_DISK_PATIENCE_MS;
+           core->now_ms - core->ops->queued_ms >= SR_DISK_STALL_TIMEOUT_MS;
 }
 
 static int io_snapshot_put(struct raft_io *io, unsigned trailing,

@@ -15,7 +15,7 @@
 #include "proto/budgets.h"
 #include "proto/limits.h"
 
-#define PATIENCE_MS 2000
+#define GRACE_PERIOD_MS 2000
 #define RETRY_MS    1000
 
 /* Whether the state has no space, so that nothing is proposed any more. */
@@ -55,7 +55,7 @@ void sr_core_space_turn(struct sr_core *core)
     }
     if (!space->blocked) {
         space->blocked = true;
-        space->not_before_ms = core->log_full ? core->now_ms : core->now_ms + PATIENCE_MS;
+        space->not_before_ms = core->log_full ? core->now_ms : core->now_ms + GRACE_PERIOD_MS;
     }
     if (core->now_ms < space->not_before_ms || raft_transferee(&core->raft) != 0 ||
         core->raft.transfer != NULL) {

@@ -328,7 +328,7 @@ static void test_an_impaired_follower_is_not_caught_up(void **state)
     }
     sim.nodes[node].disk_stuck = true;
     write_some(leader, 1);
-    sim_run(&sim, SR_DISK_PATIENCE_MS + 1500, NULL);
+    sim_run(&sim, SR_DISK_STALL_TIMEOUT_MS + 1500, NULL);
     assert_false(is_reported(other, node, true));
     sim.nodes[node].disk_stuck = false;
     sim_run(&sim, 1500, NULL);
