@@ -211,9 +211,9 @@ struct sr_service *sr_service_new(const struct sr_service_context *context, uint
     service_pending_init(service);
     sr_list_init(&service->streams);
     sr_list_init(&service->turns);
-    sr_list_init(&service->jobs);
-    sr_list_init(&service->errands);
-    sr_list_init(&service->ready_errands);
+    sr_list_init(&service->workers);
+    sr_list_init(&service->subrequests);
+    sr_list_init(&service->ready_subrequests);
     service_watches_init(service);
     return service;
 }
@@ -223,8 +223,8 @@ void sr_service_free(struct sr_service *service)
     if (service == NULL) {
         return;
     }
-    service_errands_close(service);
-    service_jobs_reap(service, true);
+    api_subrequests_close(service);
+    api_workers_reap(service, true);
     service_pending_close(service);
     service_watches_close(service);
     sr_subject_encryptor_free(service->encryptor);

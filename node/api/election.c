@@ -22,14 +22,14 @@ struct campaign {
     struct sr_buf name;
 };
 
-static struct campaign *campaign_of(struct service_errand *errand)
+static struct campaign *campaign_of(struct api_subrequest *subrequest)
 {
-    return sr_container(errand, struct campaign, place.errand);
+    return sr_container(subrequest, struct campaign, place.subrequest);
 }
 
 static void elected(struct service_place *place, int64_t revision)
 {
-    struct campaign *campaign = campaign_of(&place->errand);
+    struct campaign *campaign = campaign_of(&place->subrequest);
     V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
     V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
     struct sr_buf name = campaign->name;
@@ -40,7 +40,7 @@ static void elected(struct service_place *place, int64_t revision)
     leader.rev = campaign->place.revision;
     leader.lease = campaign->place.lease;
     response.leader = &leader;
-    service_errand_reply(&campaign->place.errand, revision, &response.base);
+    api_subrequest_reply(&campaign->place.subrequest, revision, &response.base);
     sr_buf_close(&name);
     sr_buf_close(&key);
 }
@@ -60,10 +60,10 @@ static void guard_put(struct service_guarded *guarded, Etcdserverpb__RequestOp *
 }
 
 /* The revision of a guarded change. 0: it failed, and so has the errand. */
-static int64_t changed(struct service_errand *errand, bool *ret_succeeded)
+static int64_t changed(struct api_subrequest *subrequest, bool *ret_succeeded)
 {
     Etcdserverpb__TxnResponse *response =
-        service_errand_answer(errand, &etcdserverpb__txn_response__descriptor);
+        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
     if (response == NULL) {
         return 0;
     }
@@ -73,10 +73,10 @@ static int64_t changed(struct service_errand *errand, bool *ret_succeeded)
     return revision;
 }
 
-static void close_campaign(struct service_errand *errand)
+static void close_campaign(struct api_subrequest *subrequest)
 {
-    sr_buf_close(&campaign_of(errand)->name);
-    service_queue_close(errand);
+    sr_buf_close(&campaign_of(subrequest)->name);
+    service_queue_close(subrequest);
 }
 
 void service_campaign(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
@@ -90,7 +90,7 @@ void service_campaign(struct sr_service *service, struct sr_call *call, Protobuf
     place->lease = request->lease;
     place->expired_text = "election: not leader";
     place->served = elected;
-    place->errand.close = close_campaign;
+    place->subrequest.close = close_campaign;
     service_queue_enter(service, place, call);
 }
 
@@ -98,14 +98,14 @@ void service_campaign(struct sr_service *service, struct sr_call *call, Protobuf
 
 static const char no_leader_field[] = "\"leader\" field must be provided";
 
-static struct service_place *place_of(struct service_errand *errand)
+static struct service_place *place_of(struct api_subrequest *subrequest)
 {
-    return sr_container(errand, struct service_place, errand);
+    return sr_container(subrequest, struct service_place, subrequest);
 }
 
 static void begin_as_leader(struct sr_service *service, struct sr_call *call,
                             const V3electionpb__LeaderKey *leader, ProtobufCBinaryData value,
-                            service_errand_step *step)
+                            api_subrequest_step *step)
 {
     if (leader == NULL) {
         sr_call_fail(call, SR_GRPC_UNKNOWN, no_leader_field);
@@ -116,30 +116,30 @@ static void begin_as_leader(struct sr_service *service, struct sr_call *call,
     sr_buf_append(&place->value, value.data, value.len);
     place->revision = leader->rev;
     place->lease = leader->lease;
-    place->errand.close = service_queue_close;
-    place->errand.is_brief = true;
-    service_errand_begin(service, &place->errand, call, step);
+    place->subrequest.close = service_queue_close;
+    place->subrequest.is_short_lived = true;
+    api_subrequest_start(service, &place->subrequest, call, step);
 }
 
-static void proclaimed(struct service_errand *errand)
+static void proclaimed(struct api_subrequest *subrequest)
 {
     V3electionpb__ProclaimResponse response = V3ELECTIONPB__PROCLAIM_RESPONSE__INIT;
     bool succeeded = false;
-    int64_t revision = changed(errand, &succeeded);
+    int64_t revision = changed(subrequest, &succeeded);
     if (revision != 0 && succeeded) {
-        service_errand_reply(errand, revision, &response.base);
+        api_subrequest_reply(subrequest, revision, &response.base);
     } else if (revision != 0) {
-        service_errand_fail(errand, "election: not leader");
+        api_subrequest_fail(subrequest, "election: not leader");
     }
 }
 
-static void proclaim(struct service_errand *errand)
+static void proclaim(struct api_subrequest *subrequest)
 {
     struct service_guarded guarded;
     Etcdserverpb__RequestOp op;
     Etcdserverpb__PutRequest put;
-    guard_put(&guarded, &op, &put, place_of(errand));
-    service_errand_ask(errand, TXN, &guarded.txn.base, proclaimed);
+    guard_put(&guarded, &op, &put, place_of(subrequest));
+    api_subrequest_send(subrequest, TXN, &guarded.txn.base, proclaimed);
 }
 
 void service_proclaim(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
@@ -151,15 +151,15 @@ void service_proclaim(struct sr_service *service, struct sr_call *call, Protobuf
 static void resigned(struct service_place *place, int64_t revision)
 {
     V3electionpb__ResignResponse response = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
-    service_errand_reply(&place->errand, revision, &response.base);
+    api_subrequest_reply(&place->subrequest, revision, &response.base);
 }
 
-static void resign(struct service_errand *errand)
+static void resign(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     place->revision = place->revision > 0 ? place->revision : 0; /* never SERVICE_ANY_REVISION */
     place->served = resigned;
-    service_queue_release(errand);
+    service_queue_release(subrequest);
 }
 
 void service_resign(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)

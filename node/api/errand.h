@@ -14,23 +14,23 @@
 
 #include "node/api/internal.h"
 
-struct service_errand;
-typedef void service_errand_step(struct service_errand *errand);
+struct api_subrequest;
+typedef void api_subrequest_step(struct api_subrequest *subrequest);
 
 /* Its owner puts this first into an object of its own, which starts as zeros and is released with
  * sr_free. */
-struct service_errand {
+struct api_subrequest {
     struct service_stream stream; /* the client's call */
     bool has_client;
-    bool is_brief; /* it ends soon by itself: a node that stops waits for it */
+    bool is_short_lived; /* it ends soon by itself: a node that stops waits for it */
     struct sr_service *service;
     struct sr_list all;   /* in service.errands */
     struct sr_list ready; /* in service.ready_errands, when there is something to do */
-    service_errand_step *step;
+    api_subrequest_step *step;
     /* The client is gone: go on, or end the errand. NULL: just end it. */
-    service_errand_step *leave;
-    service_errand_step *close; /* free what the owner has in it; NULL: nothing */
-    bool finishes;   /* `step` gets the answer of our own call even when the client is gone */
+    api_subrequest_step *on_client_gone;
+    api_subrequest_step *close; /* free what the owner has in it; NULL: nothing */
+    bool run_to_completion;   /* `step` gets the answer of our own call even when the client is gone */
     bool wants_tick; /* `step` runs with the next tick */
     char *actor;
     struct sr_buf client;
@@ -38,39 +38,39 @@ struct service_errand {
 
     /* Our own call. */
     struct sr_call call;
-    bool is_asking;         /* it has not ended */
+    bool in_flight;         /* it has not ended */
     struct sr_buf request;  /* packed */
     struct sr_buf response;   /* of a stream: each message with its size, u32, before it */
     enum sr_grpc_code code; /* once it has ended */
     char text[512];
 };
 
-/* Serve @call with @errand. @step is the first one. */
-void service_errand_begin(struct sr_service *service, struct service_errand *errand,
-                          struct sr_call *call, service_errand_step *step);
+/* Serve @call with @subrequest. @step is the first one. */
+void api_subrequest_start(struct sr_service *service, struct api_subrequest *subrequest,
+                          struct sr_call *call, api_subrequest_step *step);
 /* Make a call. @step runs when it is answered, or when there are messages of a stream. The call
  * before this one must have ended. */
-void service_errand_ask(struct service_errand *errand, const char *path,
-                        const ProtobufCMessage *request, service_errand_step *step);
+void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
+                        const ProtobufCMessage *request, api_subrequest_step *step);
 /* The answer of the call: unpacked, to be released with protobuf_c_message_free_unpacked. NULL: it
  * failed, and so has the errand. Do not use that any more. */
-void *service_errand_answer(struct service_errand *errand,
+void *api_subrequest_response(struct api_subrequest *subrequest,
                             const ProtobufCMessageDescriptor *descriptor);
 /* The next message of a stream, likewise. NULL: there is none now. */
-void *service_errand_message(struct service_errand *errand,
+void *api_subrequest_next_message(struct api_subrequest *subrequest,
                              const ProtobufCMessageDescriptor *descriptor);
 /* End our own call before it ends by itself. */
-void service_errand_stop_asking(struct service_errand *errand);
+void api_subrequest_cancel(struct api_subrequest *subrequest);
 
 /* Answer the client. Then the errand ends, without `leave`. */
-void service_errand_reply(struct service_errand *errand, int64_t revision,
+void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
                           const ProtobufCMessage *response);
 /* Answer with an error: UNKNOWN and @text, as in etcd, or what our own call has ended with. From
  * then on the client is gone. */
-void service_errand_fail(struct service_errand *errand, const char *text);
-void service_errand_fail_api(struct service_errand *errand, enum sr_api_error error);
-void service_errand_fail_as_asked(struct service_errand *errand);
+void api_subrequest_fail(struct api_subrequest *subrequest, const char *text);
+void api_subrequest_fail_api(struct api_subrequest *subrequest, enum sr_api_error error);
+void api_subrequest_propagate_error(struct api_subrequest *subrequest);
 /* Free an errand whose client is gone. Only for its steps. */
-void service_errand_end(struct service_errand *errand);
+void api_subrequest_free(struct api_subrequest *subrequest);
 
 #endif

@@ -20,11 +20,11 @@
 
 struct export
 {
-    struct service_job job;
-    uint64_t left; /* bytes that the client has not been sent */
+    struct api_worker worker;
+    uint64_t remaining; /* bytes that the client has not been sent */
 
     pthread_mutex_t mutex; /* for what follows */
-    pthread_cond_t taken;
+    pthread_cond_t drained;
     struct sr_buf ready;
     uint64_t bytes; /* of the file; 0: not known yet */
     int status;     /* once it has ended */
@@ -46,30 +46,30 @@ static int put_bytes(void *arg, struct sr_bytes data, struct sr_err *err)
 {
     struct export *export = arg;
     pthread_mutex_lock(&export->mutex);
-    while (export->ready.size >= READY_BYTES_MAX && !atomic_load(&export->job.stopping)) {
-        pthread_cond_wait(&export->taken, &export->mutex);
+    while (export->ready.size >= READY_BYTES_MAX && !atomic_load(&export->worker.stopping)) {
+        pthread_cond_wait(&export->drained, &export->mutex);
     }
     bool was_empty = export->ready.size < BLOB_BYTES_MAX;
     sr_buf_append(&export->ready, data.data, data.size);
     bool should_wake = was_empty && export->ready.size >= BLOB_BYTES_MAX;
     pthread_mutex_unlock(&export->mutex);
     if (should_wake) {
-        sr_mailbox_wake(export->job.mailbox);
+        sr_mailbox_wake(export->worker.mailbox);
     }
-    return atomic_load(&export->job.stopping) ? sr_err_set(err, SR_CLOSED, "the client is gone")
+    return atomic_load(&export->worker.stopping) ? sr_err_set(err, SR_CLOSED, "the client is gone")
                                               : SR_OK;
 }
 
-static void run_export(struct service_job *job)
+static void run_export(struct api_worker *worker)
 {
-    struct export *export = sr_container(job, struct export, job);
+    struct export *export = sr_container(worker, struct export, worker);
     struct sr_export_sink sink = {.begin = begin_file, .put = put_bytes, .arg = export};
     struct sr_err err = {0};
-    int status = service_job_wait_flushed(job, &err);
+    int status = api_worker_wait_flushed(worker, &err);
     if (status == SR_OK) {
-        status = sr_export(job->store, &sink, &job->stopping, &err);
+        status = sr_export(worker->store, &sink, &worker->stopping, &err);
     }
-    if (status != SR_OK && !atomic_load(&export->job.stopping)) {
+    if (status != SR_OK && !atomic_load(&export->worker.stopping)) {
         sr_log(SR_LOG_WARN, "service", "no snapshot for etcd", "reason=\"%s\"", err.text);
     }
     pthread_mutex_lock(&export->mutex);
@@ -83,10 +83,10 @@ static void run_export(struct service_job *job)
 static size_t pack_blob(struct export *export, struct sr_buf *out)
 {
     pthread_mutex_lock(&export->mutex);
-    if (export->left == 0) {
-        export->left = export->bytes; /* it has just begun, or not yet */
+    if (export->remaining == 0) {
+        export->remaining = export->bytes; /* it has just begun, or not yet */
     }
-    uint64_t data = export->left > DIGEST_BYTES ? export->left - DIGEST_BYTES : export->left;
+    uint64_t data = export->remaining > DIGEST_BYTES ? export->remaining - DIGEST_BYTES : export->remaining;
     size_t size = data < BLOB_BYTES_MAX ? (size_t)data : BLOB_BYTES_MAX;
     if (size == 0 || export->ready.size < size) {
         pthread_mutex_unlock(&export->mutex);
@@ -94,7 +94,7 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
     }
     Etcdserverpb__SnapshotResponse response = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
     response.version = service_unconst(SR_ETCD_VERSION);
-    response.remaining_bytes = export->left - size;
+    response.remaining_bytes = export->remaining - size;
     response.blob = (ProtobufCBinaryData){size, export->ready.data};
     size_t packed = etcdserverpb__snapshot_response__get_packed_size(&response);
     (void)etcdserverpb__snapshot_response__pack(&response, sr_buf_extend(out, packed));
@@ -108,15 +108,15 @@ static bool send_blobs(struct sr_service *service, struct export *export)
     for (;;) {
         struct sr_buf *message = service_reply_buffer(service);
         size_t size = pack_blob(export, message);
-        if (size == 0 || !sr_call_send(export->job.stream.call, message)) {
+        if (size == 0 || !sr_call_send(export->worker.stream.call, message)) {
             return false;
         }
         pthread_mutex_lock(&export->mutex);
         sr_buf_consume(&export->ready, size);
-        pthread_cond_signal(&export->taken);
+        pthread_cond_signal(&export->drained);
         pthread_mutex_unlock(&export->mutex);
-        export->left -= size;
-        if (export->left == 0) {
+        export->remaining -= size;
+        if (export->remaining == 0) {
             return true;
         }
     }
@@ -124,8 +124,8 @@ static bool send_blobs(struct sr_service *service, struct export *export)
 
 static void export_turn(struct sr_service *service, struct service_stream *stream)
 {
-    struct export *export = sr_container(stream, struct export, job.stream);
-    bool ended = atomic_load(&export->job.ended);
+    struct export *export = sr_container(stream, struct export, worker.stream);
+    bool exited = atomic_load(&export->worker.exited);
     enum sr_api_error error = api_reauthorize(service, stream->call);
     if (error == SR_API_NONE) {
         error = service_permits_export(service, stream->call);
@@ -134,8 +134,8 @@ static void export_turn(struct sr_service *service, struct service_stream *strea
         service_stream_fail(service, stream, error);
     } else if (send_blobs(service, export)) {
         service_stream_end(service, stream);
-    } else if (ended && export->status != SR_OK) {
-        service_stream_fail(service, stream, service_job_error(export->status));
+    } else if (exited && export->status != SR_OK) {
+        service_stream_fail(service, stream, api_worker_error(export->status));
     }
 }
 
@@ -146,29 +146,29 @@ static void export_tick(struct sr_service *service, struct service_stream *strea
 }
 
 /* The thread still uses the export. */
-static void leave_export(struct sr_service *service, struct service_stream *stream)
+static void cancel_export(struct sr_service *service, struct service_stream *stream)
 {
-    struct export *export = sr_container(stream, struct export, job.stream);
+    struct export *export = sr_container(stream, struct export, worker.stream);
     (void)service;
     pthread_mutex_lock(&export->mutex);
-    atomic_store(&export->job.stopping, true);
-    pthread_cond_signal(&export->taken);
+    atomic_store(&export->worker.stopping, true);
+    pthread_cond_signal(&export->drained);
     pthread_mutex_unlock(&export->mutex);
 }
 
-static void free_export(struct service_job *job)
+static void free_export(struct api_worker *worker)
 {
-    struct export *export = sr_container(job, struct export, job);
+    struct export *export = sr_container(worker, struct export, worker);
     pthread_mutex_destroy(&export->mutex);
-    pthread_cond_destroy(&export->taken);
+    pthread_cond_destroy(&export->drained);
     sr_buf_wipe(&export->ready);
     sr_free(export);
 }
 
 void service_export(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct service_job_kind kind = {
-        .stream = {.turn = export_turn, .tick = export_tick, .free = leave_export},
+    static const struct api_worker_kind kind = {
+        .stream = {.turn = export_turn, .tick = export_tick, .free = cancel_export},
         .name = "sr-export",
         .run = run_export,
         .free = free_export};
@@ -180,8 +180,8 @@ void service_export(struct sr_service *service, struct sr_call *call, ProtobufCM
     }
     struct export *export = sr_zalloc(sizeof(*export));
     pthread_mutex_init(&export->mutex, NULL);
-    pthread_cond_init(&export->taken, NULL);
-    if (!service_job_begin(service, &export->job, call, &kind)) {
-        free_export(&export->job);
+    pthread_cond_init(&export->drained, NULL);
+    if (!api_worker_start(service, &export->worker, call, &kind)) {
+        free_export(&export->worker);
     }
 }

@@ -10,8 +10,8 @@
 #include "node/api/job.h"
 #include "node/api/method.h"
 
-struct hash_job {
-    struct service_job job;
+struct hash_worker {
+    struct api_worker worker;
     int64_t revision;              /* the revision; 0: the newest */
     struct sr_etcd_hash result; /* these two: once the thread has ended */
     int status;
@@ -29,29 +29,29 @@ void service_hash(struct sr_service *service, struct sr_call *call, ProtobufCMes
     service_reply(service, call, revision, &response.base);
 }
 
-static void run_hash(struct service_job *job)
+static void run_hash(struct api_worker *worker)
 {
-    struct hash_job *own = sr_container(job, struct hash_job, job);
+    struct hash_worker *task = sr_container(worker, struct hash_worker, worker);
     struct sr_err err = {0};
-    own->status = service_job_wait_flushed(job, &err);
-    if (own->status == SR_OK) {
-        own->status = sr_etcd_hash(job->store, own->revision, &job->stopping, &own->result, &err);
+    task->status = api_worker_wait_flushed(worker, &err);
+    if (task->status == SR_OK) {
+        task->status = sr_etcd_hash(worker->store, task->revision, &worker->stopping, &task->result, &err);
     }
-    if (own->status != SR_OK && !atomic_load(&job->stopping)) {
+    if (task->status != SR_OK && !atomic_load(&worker->stopping)) {
         sr_log(SR_LOG_WARN, "service", "no hash for etcd", "reason=\"%s\"", err.text);
     }
 }
 
 static void hash_turn(struct sr_service *service, struct service_stream *stream)
 {
-    struct hash_job *own = sr_container(stream, struct hash_job, job.stream);
-    if (!atomic_load(&own->job.ended)) {
+    struct hash_worker *task = sr_container(stream, struct hash_worker, worker.stream);
+    if (!atomic_load(&task->worker.exited)) {
         return;
     }
-    if (own->status != SR_OK) {
+    if (task->status != SR_OK) {
         service_stream_fail(service, stream,
-                            own->status == SR_INVALID ? SR_API_COMPACTED
-                                                      : service_job_error(own->status));
+                            task->status == SR_INVALID ? SR_API_COMPACTED
+                                                      : api_worker_error(task->status));
         return;
     }
     struct sr_call *call = stream->call;
@@ -61,9 +61,9 @@ static void hash_turn(struct sr_service *service, struct service_stream *stream)
         return;
     }
     Etcdserverpb__HashKVResponse response = ETCDSERVERPB__HASH_KVRESPONSE__INIT;
-    response.hash = own->result.hash;
-    response.compact_revision = own->result.compact_revision;
-    response.hash_revision = own->result.revision;
+    response.hash = task->result.hash;
+    response.compact_revision = task->result.compact_revision;
+    response.hash_revision = task->result.revision;
     service_stream_cancel(service, stream);
     service_reply(service, call, sr_store_revision(service->context->store), &response.base);
 }
@@ -75,21 +75,21 @@ static void hash_tick(struct sr_service *service, struct service_stream *stream,
 }
 
 /* The thread still uses the job. */
-static void leave_hash(struct sr_service *service, struct service_stream *stream)
+static void cancel_hash(struct sr_service *service, struct service_stream *stream)
 {
     (void)service;
-    atomic_store(&sr_container(stream, struct hash_job, job.stream)->job.stopping, true);
+    atomic_store(&sr_container(stream, struct hash_worker, worker.stream)->worker.stopping, true);
 }
 
-static void free_hash(struct service_job *job)
+static void free_hash(struct api_worker *worker)
 {
-    sr_free(sr_container(job, struct hash_job, job));
+    sr_free(sr_container(worker, struct hash_worker, worker));
 }
 
 void service_hash_kv(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct service_job_kind kind = {
-        .stream = {.turn = hash_turn, .tick = hash_tick, .free = leave_hash},
+    static const struct api_worker_kind kind = {
+        .stream = {.turn = hash_turn, .tick = hash_tick, .free = cancel_hash},
         .name = "sr-hash",
         .run = run_hash,
         .free = free_hash};
@@ -103,9 +103,9 @@ void service_hash_kv(struct sr_service *service, struct sr_call *call, ProtobufC
         sr_call_fail_api(call, SR_API_COMPACTED);
         return;
     }
-    struct hash_job *own = sr_zalloc(sizeof(*own));
-    own->revision = revision > 0 ? revision : 0;
-    if (!service_job_begin(service, &own->job, call, &kind)) {
-        sr_free(own);
+    struct hash_worker *task = sr_zalloc(sizeof(*task));
+    task->revision = revision > 0 ? revision : 0;
+    if (!api_worker_start(service, &task->worker, call, &kind)) {
+        sr_free(task);
     }
 }

@@ -316,8 +316,8 @@ void service_downgrade(struct sr_service *service, struct sr_call *call, Protobu
 
 /* errand.c */
 /* Run the steps that are due. */
-void service_errands_turn(struct sr_service *service);
-void service_errands_close(struct sr_service *service);
+void api_subrequests_poll(struct sr_service *service);
+void api_subrequests_close(struct sr_service *service);
 
 /* lock.c, election.c, observe.c */
 void service_lock(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
@@ -330,7 +330,7 @@ void service_observe(struct sr_service *service, struct sr_call *call, ProtobufC
 
 /* job.c */
 /* Free the jobs whose threads have ended. With @all, wait for the others. */
-void service_jobs_reap(struct sr_service *service, bool all);
+void api_workers_reap(struct sr_service *service, bool all);
 
 /* administrator.c */
 /* Whether the client of @call may change the cluster and stop its nodes, by its certificate. */

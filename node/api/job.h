@@ -11,34 +11,34 @@
 #include "node/api/internal.h"
 
 /* Its owner puts this first into an object of its own, which starts as zeros. */
-struct service_job {
+struct api_worker {
     struct service_stream stream;
-    const struct service_job_kind *kind;
+    const struct api_worker_kind *kind;
     struct sr_list all; /* in service.jobs */
     struct sr_store *store;
     uint64_t index;             /* that was applied when the call came */
     struct sr_mailbox *mailbox; /* of the loop: kick it when there is something to send */
     pthread_t thread;
     atomic_bool stopping; /* the call has ended: kind->stream.free sets it */
-    atomic_bool ended;    /* the thread has, almost */
+    atomic_bool exited;    /* the thread has, almost */
 };
 
-struct service_job_kind {
+struct api_worker_kind {
     struct service_stream_kind stream;
     const char *name;                      /* of the thread */
-    void (*run)(struct service_job *job);  /* on the thread */
-    void (*free)(struct service_job *job); /* after its end */
+    void (*run)(struct api_worker *worker);  /* on the thread */
+    void (*free)(struct api_worker *worker); /* after its end */
 };
 
 /* Serve @call by a thread. A loop has one job of each kind at a time. False: there is one already,
- * and the call was refused; @job stays the caller's. */
-bool service_job_begin(struct sr_service *service, struct service_job *job, struct sr_call *call,
-                       const struct service_job_kind *kind);
+ * and the call was refused; @worker stays the caller's. */
+bool api_worker_start(struct sr_service *service, struct api_worker *worker, struct sr_call *call,
+                       const struct api_worker_kind *kind);
 /* On the thread: wait until the disk has all that was applied before the call. Who asks for the
  * state wants to find there what he has saved before. SR_AGAIN: it takes too long, or the call has
  * ended. */
-int service_job_wait_flushed(struct service_job *job, struct sr_err *err);
+int api_worker_wait_flushed(struct api_worker *worker, struct sr_err *err);
 /* What a client is told when its job has ended with @status. */
-enum sr_api_error service_job_error(int status);
+enum sr_api_error api_worker_error(int status);
 
 #endif

@@ -11,7 +11,7 @@ static void locked(struct service_place *place, int64_t revision)
     struct sr_buf key = place->key;
     place->key = (struct sr_buf){0}; /* the reply outlives the place */
     response.key = service_data(&key);
-    service_errand_reply(&place->errand, revision, &response.base);
+    api_subrequest_reply(&place->subrequest, revision, &response.base);
     sr_buf_close(&key);
 }
 
@@ -32,7 +32,7 @@ void service_lock(struct sr_service *service, struct sr_call *call, ProtobufCMes
 static void unlocked(struct service_place *place, int64_t revision)
 {
     V3lockpb__UnlockResponse response = V3LOCKPB__UNLOCK_RESPONSE__INIT;
-    service_errand_reply(&place->errand, revision, &response.base);
+    api_subrequest_reply(&place->subrequest, revision, &response.base);
 }
 
 void service_unlock(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
@@ -42,7 +42,7 @@ void service_unlock(struct sr_service *service, struct sr_call *call, ProtobufCM
     sr_buf_append(&place->key, request->key.data, request->key.len);
     place->revision = SERVICE_ANY_REVISION;
     place->served = unlocked;
-    place->errand.close = service_queue_close;
-    place->errand.is_brief = true;
-    service_errand_begin(service, &place->errand, call, service_queue_release);
+    place->subrequest.close = service_queue_close;
+    place->subrequest.is_short_lived = true;
+    api_subrequest_start(service, &place->subrequest, call, service_queue_release);
 }

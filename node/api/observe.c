@@ -11,16 +11,16 @@
 #include "proto/watch.pb-c.h"
 
 struct observer {
-    struct service_errand errand;
+    struct api_subrequest subrequest;
     struct sr_buf prefix;
     struct sr_buf unsent; /* an answer that the client does not take yet */
     bool goes_on;         /* Observe */
     bool has_leader;      /* it watches his key, or else for any key */
 };
 
-static struct observer *observer_of(struct service_errand *errand)
+static struct observer *observer_of(struct api_subrequest *subrequest)
 {
-    return sr_container(errand, struct observer, errand);
+    return sr_container(subrequest, struct observer, subrequest);
 }
 
 static void free_message(void *message)
@@ -28,15 +28,15 @@ static void free_message(void *message)
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
-static void find_leader(struct service_errand *errand);
+static void find_leader(struct api_subrequest *subrequest);
 
 /* Send what waits, if the client takes it. */
-static bool send_unsent(struct service_errand *errand)
+static bool send_unsent(struct api_subrequest *subrequest)
 {
-    struct observer *observer = observer_of(errand);
-    errand->wants_tick =
-        observer->unsent.size > 0 && !sr_call_send(errand->stream.call, &observer->unsent);
-    return !errand->wants_tick;
+    struct observer *observer = observer_of(subrequest);
+    subrequest->wants_tick =
+        observer->unsent.size > 0 && !sr_call_send(subrequest->stream.call, &observer->unsent);
+    return !subrequest->wants_tick;
 }
 
 /* A client that is slow hears only the newest. */
@@ -46,14 +46,14 @@ static void send_leader(struct observer *observer, int64_t revision, Mvccpb__Key
     response.kv = leader;
     sr_buf_clear(&observer->unsent);
     sr_buf_trim(&observer->unsent);
-    service_pack(observer->errand.service, &observer->unsent, revision, &response.base);
-    (void)send_unsent(&observer->errand);
+    service_pack(observer->subrequest.service, &observer->unsent, revision, &response.base);
+    (void)send_unsent(&observer->subrequest);
 }
 
 /* Take the events of @message. True: somebody else leads now. */
-static bool take_events(struct service_errand *errand, const Etcdserverpb__WatchResponse *message)
+static bool take_events(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message)
 {
-    struct observer *observer = observer_of(errand);
+    struct observer *observer = observer_of(subrequest);
     for (size_t i = 0; i < message->n_events; i++) {
         if (!observer->has_leader ||
             message->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
@@ -64,20 +64,20 @@ static bool take_events(struct service_errand *errand, const Etcdserverpb__Watch
     return false;
 }
 
-static void watched(struct service_errand *errand)
+static void watched(struct api_subrequest *subrequest)
 {
     static const struct service_watch_reader reader = {
         .is_ready = send_unsent, .take = take_events, .then = find_leader};
-    service_queue_read_watch(errand, &reader);
+    service_queue_read_watch(subrequest, &reader);
 }
 
 /* ---- Who leads ---- */
 
-static void take_leader(struct service_errand *errand)
+static void take_leader(struct api_subrequest *subrequest)
 {
-    struct observer *observer = observer_of(errand);
+    struct observer *observer = observer_of(subrequest);
     Etcdserverpb__RangeResponse *found =
-        service_errand_answer(errand, &etcdserverpb__range_response__descriptor);
+        api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
     if (found == NULL) {
         return;
     }
@@ -93,30 +93,30 @@ static void take_leader(struct service_errand *errand)
             all.key = found->kvs[0]->key;
             all.range_end = (ProtobufCBinaryData){0};
         }
-        service_queue_watch(errand, all.key, all.range_end, revision + 1, watched);
+        service_queue_watch(subrequest, all.key, all.range_end, revision + 1, watched);
         sr_buf_close(&end);
     } else if (observer->has_leader) {
         response.kv = found->kvs[0];
-        service_errand_reply(errand, revision, &response.base);
+        api_subrequest_reply(subrequest, revision, &response.base);
     } else {
-        service_errand_fail(errand, "election: no leader");
+        api_subrequest_fail(subrequest, "election: no leader");
     }
     free_message(found);
 }
 
-static void find_leader(struct service_errand *errand)
+static void find_leader(struct api_subrequest *subrequest)
 {
     struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request = service_queue_range(
-        &observer_of(errand)->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
-    service_errand_ask(errand, "/etcdserverpb.KV/Range", &request.base, take_leader);
+        &observer_of(subrequest)->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
+    api_subrequest_send(subrequest, "/etcdserverpb.KV/Range", &request.base, take_leader);
     sr_buf_close(&end);
 }
 
-static void close_observer(struct service_errand *errand)
+static void close_observer(struct api_subrequest *subrequest)
 {
-    sr_buf_close(&observer_of(errand)->prefix);
-    sr_buf_close(&observer_of(errand)->unsent);
+    sr_buf_close(&observer_of(subrequest)->prefix);
+    sr_buf_close(&observer_of(subrequest)->unsent);
 }
 
 static void begin(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message,
@@ -125,9 +125,9 @@ static void begin(struct sr_service *service, struct sr_call *call, ProtobufCMes
     struct observer *observer = sr_zalloc(sizeof(*observer));
     service_queue_prefix(&observer->prefix, ((V3electionpb__LeaderRequest *)message)->name);
     observer->goes_on = goes_on;
-    observer->errand.close = close_observer;
-    observer->errand.is_brief = !goes_on;
-    service_errand_begin(service, &observer->errand, call, find_leader);
+    observer->subrequest.close = close_observer;
+    observer->subrequest.is_short_lived = !goes_on;
+    api_subrequest_start(service, &observer->subrequest, call, find_leader);
 }
 
 void service_leader(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)

@@ -34,7 +34,7 @@
 /* Of what may wait, one certificate gets a quarter. So do all clients without one, together. */
 #define WAITING_OF_ONE_MAX (SR_PASSWORDS_WAITING_MAX / 4)
 
-struct job {
+struct task {
     struct sr_list all;
     struct sr_password_call call;
     char actor[SR_ACTOR_BYTES_MAX + 1];
@@ -102,65 +102,65 @@ static bool check_bcrypt(const char *password, const char *hash)
     return good;
 }
 
-static bool check_password(const struct sr_passwords *passwords, const struct job *job)
+static bool check_password(const struct sr_passwords *passwords, const struct task *task)
 {
-    if (sr_password_is_bcrypt(job->hash)) {
-        return check_bcrypt(job->password, job->hash);
+    if (sr_password_is_bcrypt(task->hash)) {
+        return check_bcrypt(task->password, task->hash);
     }
-    bool is_known = is_argon2(job->hash);
-    bool good = argon2id_verify(is_known ? job->hash : passwords->nobody, job->password,
-                                job->password_size) == ARGON2_OK;
+    bool is_known = is_argon2(task->hash);
+    bool good = argon2id_verify(is_known ? task->hash : passwords->nobody, task->password,
+                                task->password_size) == ARGON2_OK;
     return is_known && good;
 }
 
 /* ---- Jobs ---- */
 
-static void job_free(struct job *job)
+static void task_free(struct task *task)
 {
-    sr_secret_free(job->password, job->password_size + 1);
-    sr_free(job);
+    sr_secret_free(task->password, task->password_size + 1);
+    sr_free(task);
 }
 
-static void run_job(const struct sr_passwords *passwords, const struct job *job)
+static void run_task(const struct sr_passwords *passwords, const struct task *task)
 {
-    struct sr_mailbox *mailbox = sr_origins_find(passwords->origins, job->call.origin);
+    struct sr_mailbox *mailbox = sr_origins_find(passwords->origins, task->call.origin);
     struct sr_result *result = sr_zalloc(sizeof(*result));
     sr_check(mailbox != NULL);
-    result->sequence = job->call.sequence;
+    result->sequence = task->call.sequence;
     result->is_local = true;
-    if (job->checks) {
-        result->error = check_password(passwords, job) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
+    if (task->checks) {
+        result->error = check_password(passwords, task) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
     } else {
         char hash[ENCODED_MAX];
-        hash_password(job->password, job->password_size, job->call.salt, hash);
+        hash_password(task->password, task->password_size, task->call.salt, hash);
         sr_buf_append(&result->body, hash, strlen(hash) + 1);
     }
     sr_mailbox_post_always(mailbox, &result->msg);
 }
 
-static struct job *next_job(struct sr_passwords *passwords)
+static struct task *next_task(struct sr_passwords *passwords)
 {
-    struct job *job = NULL;
+    struct task *task = NULL;
     pthread_mutex_lock(&passwords->mutex);
     while (!passwords->stops && sr_list_is_empty(&passwords->waiting)) {
         pthread_cond_wait(&passwords->changed, &passwords->mutex);
     }
     if (!passwords->stops) {
-        job = sr_container(passwords->waiting.next, struct job, all);
-        sr_list_remove(&job->all);
+        task = sr_container(passwords->waiting.next, struct task, all);
+        sr_list_remove(&task->all);
         passwords->waiting_count--;
     }
     pthread_mutex_unlock(&passwords->mutex);
-    return job;
+    return task;
 }
 
 static void *run(void *arg)
 {
     struct sr_passwords *passwords = arg;
-    struct job *job = NULL;
-    while ((job = next_job(passwords)) != NULL) {
-        run_job(passwords, job);
-        job_free(job);
+    struct task *task = NULL;
+    while ((task = next_task(passwords)) != NULL) {
+        run_task(passwords, task);
+        task_free(task);
     }
     return NULL;
 }
@@ -196,9 +196,9 @@ void sr_passwords_free(struct sr_passwords *passwords)
         sr_check(pthread_join(passwords->threads[i], NULL) == 0);
     }
     while (!sr_list_is_empty(&passwords->waiting)) {
-        struct job *job = sr_container(passwords->waiting.next, struct job, all);
-        sr_list_remove(&job->all);
-        job_free(job);
+        struct task *task = sr_container(passwords->waiting.next, struct task, all);
+        sr_list_remove(&task->all);
+        task_free(task);
     }
     pthread_cond_destroy(&passwords->changed);
     pthread_mutex_destroy(&passwords->mutex);
@@ -213,34 +213,34 @@ static bool has_room(struct sr_passwords *passwords, const char *actor)
 {
     size_t of_one = 0;
     for (struct sr_list *at = passwords->waiting.next; at != &passwords->waiting; at = at->next) {
-        of_one += strcmp(sr_container(at, struct job, all)->actor, actor) == 0;
+        of_one += strcmp(sr_container(at, struct task, all)->actor, actor) == 0;
     }
     return passwords->waiting_count < SR_PASSWORDS_WAITING_MAX && of_one < WAITING_OF_ONE_MAX;
 }
 
-static bool add_job(struct sr_passwords *passwords, const struct sr_password_call *call,
+static bool add_task(struct sr_passwords *passwords, const struct sr_password_call *call,
                     const char *password, const char *hash)
 {
-    struct job *job = sr_zalloc(sizeof(*job));
-    sr_list_init(&job->all);
-    job->call = *call;
-    job->call.actor = NULL;
-    (void)snprintf(job->actor, sizeof(job->actor), "%s", call->actor);
-    job->checks = hash != NULL;
-    (void)snprintf(job->hash, sizeof(job->hash), "%s", hash == NULL ? "" : hash);
-    job->password_size = strlen(password);
-    job->password = sr_secret_alloc(job->password_size + 1);
-    memcpy(job->password, password, job->password_size);
+    struct task *task = sr_zalloc(sizeof(*task));
+    sr_list_init(&task->all);
+    task->call = *call;
+    task->call.actor = NULL;
+    (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
+    task->checks = hash != NULL;
+    (void)snprintf(task->hash, sizeof(task->hash), "%s", hash == NULL ? "" : hash);
+    task->password_size = strlen(password);
+    task->password = sr_secret_alloc(task->password_size + 1);
+    memcpy(task->password, password, task->password_size);
     pthread_mutex_lock(&passwords->mutex);
-    bool taken = has_room(passwords, job->actor);
+    bool taken = has_room(passwords, task->actor);
     if (taken) {
-        sr_list_append(&passwords->waiting, &job->all);
+        sr_list_append(&passwords->waiting, &task->all);
         passwords->waiting_count++;
         pthread_cond_signal(&passwords->changed);
     }
     pthread_mutex_unlock(&passwords->mutex);
     if (!taken) {
-        job_free(job);
+        task_free(task);
     }
     return taken;
 }
@@ -248,13 +248,13 @@ static bool add_job(struct sr_passwords *passwords, const struct sr_password_cal
 bool sr_passwords_hash(struct sr_passwords *passwords, const struct sr_password_call *call,
                        const char *password)
 {
-    return add_job(passwords, call, password, NULL);
+    return add_task(passwords, call, password, NULL);
 }
 
 bool sr_passwords_check(struct sr_passwords *passwords, const struct sr_password_call *call,
                         const char *password, const char *hash)
 {
-    return add_job(passwords, call, password, hash);
+    return add_task(passwords, call, password, hash);
 }
 
 bool sr_passwords_is_repeated(struct sr_passwords *passwords, const char *user, uint64_t since,

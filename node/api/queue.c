@@ -26,9 +26,9 @@
 #define CREATED       ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE
 #define MODIFIED      ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD
 
-static struct service_place *place_of(struct service_errand *errand)
+static struct service_place *place_of(struct api_subrequest *subrequest)
 {
-    return sr_container(errand, struct service_place, errand);
+    return sr_container(subrequest, struct service_place, subrequest);
 }
 
 static void free_message(void *message)
@@ -88,8 +88,8 @@ void service_guard(struct service_guarded *guarded, ProtobufCBinaryData key, int
     guarded->txn.n_success = 1;
 }
 
-void service_queue_watch(struct service_errand *errand, ProtobufCBinaryData key,
-                         ProtobufCBinaryData range_end, int64_t revision, service_errand_step *step)
+void service_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
+                         ProtobufCBinaryData range_end, int64_t revision, api_subrequest_step *step)
 {
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     Etcdserverpb__WatchCreateRequest create = ETCDSERVERPB__WATCH_CREATE_REQUEST__INIT;
@@ -98,19 +98,19 @@ void service_queue_watch(struct service_errand *errand, ProtobufCBinaryData key,
     create.start_revision = revision;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST;
     request.create_request = &create;
-    service_errand_ask(errand, "/etcdserverpb.Watch/Watch", &request.base, step);
+    api_subrequest_send(subrequest, "/etcdserverpb.Watch/Watch", &request.base, step);
 }
 
 /* ---- Leaving ---- */
 
-static void left(struct service_errand *errand)
+static void left(struct api_subrequest *subrequest)
 {
-    service_errand_end(errand); /* if it did not work, the lease will end it */
+    api_subrequest_free(subrequest); /* if it did not work, the lease will end it */
 }
 
 /* Delete the key, unless a later call has written it. A call that found the key in the queue does
  * not know whether the lock was granted with it, so it also requires that the key still waits. */
-static void remove_key(struct service_place *place, service_errand_step *step)
+static void remove_key(struct service_place *place, api_subrequest_step *step)
 {
     struct service_guarded guarded;
     Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
@@ -132,29 +132,29 @@ static void remove_key(struct service_place *place, service_errand_step *step)
     guarded.otherwise[0] = &get_op;
     guarded.txn.failure = guarded.otherwise;
     guarded.txn.n_failure = 1;
-    service_errand_ask(&place->errand, TXN, &guarded.txn.base, step);
+    api_subrequest_send(&place->subrequest, TXN, &guarded.txn.base, step);
 }
 
 /* The client is gone: remove its key from the queue. */
-static void leave(struct service_errand *errand)
+static void leave(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     if (!place->is_new && place->ahead.size == 0) {
-        service_errand_end(errand);
+        api_subrequest_free(subrequest);
         return;
     }
-    service_errand_stop_asking(errand);
-    errand->finishes = true;
+    api_subrequest_cancel(subrequest);
+    subrequest->run_to_completion = true;
     remove_key(place, left);
 }
 
 /* ---- Releasing ---- */
 
-static void released(struct service_errand *errand)
+static void released(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     Etcdserverpb__TxnResponse *response =
-        service_errand_answer(errand, &etcdserverpb__txn_response__descriptor);
+        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
     if (response == NULL) {
         return;
     }
@@ -162,18 +162,18 @@ static void released(struct service_errand *errand)
         response->succeeded ? NULL : response->responses[0]->response_range;
     if (kept != NULL && kept->n_kvs == 1 && kept->kvs[0]->create_revision == place->revision) {
         /* Only the client knows whether it still wants the release. */
-        service_errand_fail_api(errand, SR_API_LOCK_KEY_CHANGED);
+        api_subrequest_fail_api(subrequest, SR_API_LOCK_KEY_CHANGED);
     } else {
         place->served(place, response->header->revision);
     }
     free_message(response);
 }
 
-static void found_key(struct service_errand *errand)
+static void found_key(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     Etcdserverpb__RangeResponse *response =
-        service_errand_answer(errand, &etcdserverpb__range_response__descriptor);
+        api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
     if (response == NULL) {
         return;
     }
@@ -185,47 +185,47 @@ static void found_key(struct service_errand *errand)
     remove_key(place, released);
 }
 
-void service_queue_release(struct service_errand *errand)
+void service_queue_release(struct api_subrequest *subrequest)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = service_data(&place_of(errand)->key);
+    request.key = service_data(&place_of(subrequest)->key);
     request.keys_only = 1;
-    service_errand_ask(errand, RANGE, &request.base, found_key);
+    api_subrequest_send(subrequest, RANGE, &request.base, found_key);
 }
 
 /* ---- Waiting ---- */
 
-static void find_predecessor(struct service_errand *errand);
+static void find_predecessor(struct api_subrequest *subrequest);
 
-void service_queue_read_watch(struct service_errand *errand,
+void service_queue_read_watch(struct api_subrequest *subrequest,
                               const struct service_watch_reader *reader)
 {
     bool is_over = false;
-    while (!is_over && (reader->is_ready == NULL || reader->is_ready(errand))) {
+    while (!is_over && (reader->is_ready == NULL || reader->is_ready(subrequest))) {
         Etcdserverpb__WatchResponse *message =
-            service_errand_message(errand, &etcdserverpb__watch_response__descriptor);
+            api_subrequest_next_message(subrequest, &etcdserverpb__watch_response__descriptor);
         if (message == NULL) {
             break;
         }
         if (message->created && message->canceled) { /* refused: another look would not help */
-            service_errand_fail(errand, message->cancel_reason);
+            api_subrequest_fail(subrequest, message->cancel_reason);
             free_message(message);
             return;
         }
-        is_over = reader->take(errand, message) || message->canceled;
+        is_over = reader->take(subrequest, message) || message->canceled;
         free_message(message);
     }
     if (is_over) {
-        service_errand_stop_asking(errand);
-        reader->then(errand);
-    } else if (!errand->is_asking) {
-        service_errand_fail_as_asked(errand);
+        api_subrequest_cancel(subrequest);
+        reader->then(subrequest);
+    } else if (!subrequest->in_flight) {
+        api_subrequest_propagate_error(subrequest);
     }
 }
 
-static bool has_delete(struct service_errand *errand, const Etcdserverpb__WatchResponse *message)
+static bool has_delete(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message)
 {
-    (void)errand;
+    (void)subrequest;
     for (size_t i = 0; i < message->n_events; i++) {
         if (message->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
             return true;
@@ -234,58 +234,58 @@ static bool has_delete(struct service_errand *errand, const Etcdserverpb__WatchR
     return false;
 }
 
-static void watched(struct service_errand *errand)
+static void watched(struct api_subrequest *subrequest)
 {
     static const struct service_watch_reader reader = {.take = has_delete,
                                                        .then = find_predecessor};
-    service_queue_read_watch(errand, &reader);
+    service_queue_read_watch(subrequest, &reader);
 }
 
-static void found_another(struct service_errand *errand)
+static void found_another(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     Etcdserverpb__RangeResponse *response =
-        service_errand_answer(errand, &etcdserverpb__range_response__descriptor);
+        api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
     if (response == NULL) {
         return;
     }
     sr_buf_clear(&place->ahead);
     if (response->n_kvs == 0 || response->kvs[0]->create_revision != place->revision) {
         place->is_new = false;
-        service_errand_fail(errand, place->expired_text);
+        api_subrequest_fail(subrequest, place->expired_text);
     } else if (response->n_kvs == 1) {
         place->served(place, response->header->revision);
     } else {
         const Mvccpb__KeyValue *ahead = response->kvs[1];
         sr_buf_append(&place->ahead, ahead->key.data, ahead->key.len);
         place->ahead_revision = ahead->create_revision;
-        service_queue_watch(errand, ahead->key, (ProtobufCBinaryData){0},
+        service_queue_watch(subrequest, ahead->key, (ProtobufCBinaryData){0},
                             response->header->revision + 1, watched);
     }
     free_message(response);
 }
 
 /* Read this call's key and its predecessor, both at one revision. */
-static void find_predecessor(struct service_errand *errand)
+static void find_predecessor(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request =
         service_queue_range(&place->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
     request.max_create_revision = place->revision;
     request.limit = 2;
     request.keys_only = 1;
-    service_errand_ask(errand, RANGE, &request.base, found_another);
+    api_subrequest_send(subrequest, RANGE, &request.base, found_another);
     sr_buf_close(&end);
 }
 
 /* ---- Entering ---- */
 
-static void entered(struct service_errand *errand)
+static void entered(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     Etcdserverpb__TxnResponse *response =
-        service_errand_answer(errand, &etcdserverpb__txn_response__descriptor);
+        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
     if (response == NULL) {
         return;
     }
@@ -295,17 +295,17 @@ static void entered(struct service_errand *errand)
                           ? place->claim
                           : response->responses[0]->response_range->kvs[0]->create_revision;
     free_message(response);
-    errand->finishes = false;
-    if (errand->has_client) {
-        find_predecessor(errand);
+    subrequest->run_to_completion = false;
+    if (subrequest->has_client) {
+        find_predecessor(subrequest);
     } else {
-        leave(errand);
+        leave(subrequest);
     }
 }
 
-static void enter(struct service_errand *errand)
+static void enter(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     struct service_guarded guarded;
     Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
@@ -332,36 +332,36 @@ static void enter(struct service_errand *errand)
     guarded.otherwise[1] = &claim_op;
     guarded.txn.failure = guarded.otherwise;
     guarded.txn.n_failure = 2;
-    errand->finishes = true; /* whoever gets a place has to give it up */
-    service_errand_ask(errand, TXN, &guarded.txn.base, entered);
+    subrequest->run_to_completion = true; /* whoever gets a place has to give it up */
+    api_subrequest_send(subrequest, TXN, &guarded.txn.base, entered);
 }
 
-static void granted(struct service_errand *errand)
+static void granted(struct api_subrequest *subrequest)
 {
     Etcdserverpb__LeaseGrantResponse *response =
-        service_errand_answer(errand, &etcdserverpb__lease_grant_response__descriptor);
+        api_subrequest_response(subrequest, &etcdserverpb__lease_grant_response__descriptor);
     if (response == NULL) {
         return;
     }
-    place_of(errand)->lease = response->id;
+    place_of(subrequest)->lease = response->id;
     free_message(response);
-    enter(errand);
+    enter(subrequest);
 }
 
-static void begin(struct service_errand *errand)
+static void begin(struct api_subrequest *subrequest)
 {
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    if (place_of(errand)->lease != 0) {
-        enter(errand);
+    if (place_of(subrequest)->lease != 0) {
+        enter(subrequest);
         return;
     }
     request.ttl = LEASE_SECONDS;
-    service_errand_ask(errand, "/etcdserverpb.Lease/LeaseGrant", &request.base, granted);
+    api_subrequest_send(subrequest, "/etcdserverpb.Lease/LeaseGrant", &request.base, granted);
 }
 
-void service_queue_close(struct service_errand *errand)
+void service_queue_close(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(errand);
+    struct service_place *place = place_of(subrequest);
     sr_buf_close(&place->prefix);
     sr_buf_close(&place->value);
     sr_buf_close(&place->key);
@@ -371,9 +371,9 @@ void service_queue_close(struct service_errand *errand)
 void service_queue_enter(struct sr_service *service, struct service_place *place,
                          struct sr_call *call)
 {
-    place->errand.leave = leave;
-    if (place->errand.close == NULL) {
-        place->errand.close = service_queue_close;
+    place->subrequest.on_client_gone = leave;
+    if (place->subrequest.close == NULL) {
+        place->subrequest.close = service_queue_close;
     }
-    service_errand_begin(service, &place->errand, call, begin);
+    api_subrequest_start(service, &place->subrequest, call, begin);
 }

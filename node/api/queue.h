@@ -12,7 +12,7 @@
 
 /* Starts as zeros. Set what is wanted, then enter the queue. */
 struct service_place {
-    struct service_errand errand;
+    struct api_subrequest subrequest;
     int64_t lease;        /* 0: a new one of a minute, as in etcd */
     struct sr_buf prefix; /* see service_queue_prefix */
     struct sr_buf value;  /* of the key */
@@ -33,27 +33,27 @@ void service_queue_enter(struct sr_service *service, struct service_place *place
                          struct sr_call *call);
 
 /* Free what a place has; its errand.close, unless that does more. */
-void service_queue_close(struct service_errand *errand);
+void service_queue_close(struct api_subrequest *subrequest);
 /* The first step of Unlock and Resign: delete place->key, then call place->served. Only a key that
  * place->revision created is deleted, unless that is SERVICE_ANY_REVISION. */
-void service_queue_release(struct service_errand *errand);
+void service_queue_release(struct api_subrequest *subrequest);
 #define SERVICE_ANY_REVISION INT64_MIN
 /* Watch keys from @revision on. */
-void service_queue_watch(struct service_errand *errand, ProtobufCBinaryData key,
+void service_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
                          ProtobufCBinaryData range_end, int64_t revision,
-                         service_errand_step *step);
+                         api_subrequest_step *step);
 /* What an errand does with the messages of that watch. */
 struct service_watch_reader {
     /* Whether it can take a message now. NULL: always. */
-    bool (*is_ready)(struct service_errand *errand);
+    bool (*is_ready)(struct api_subrequest *subrequest);
     /* Take the events of @message. True: the watch has done its work. */
-    bool (*take)(struct service_errand *errand, const Etcdserverpb__WatchResponse *message);
+    bool (*take)(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message);
     /* Runs after that, or after the watch was canceled. The watch has ended by then. */
-    service_errand_step *then;
+    api_subrequest_step *then;
 };
 /* Give the messages that have come to @reader. If the watch was refused or has failed, the errand
  * fails. So call this last in a step. */
-void service_queue_read_watch(struct service_errand *errand,
+void service_queue_read_watch(struct api_subrequest *subrequest,
                               const struct service_watch_reader *reader);
 
 /* The keys of queue @name begin with this. */

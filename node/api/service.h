@@ -151,9 +151,9 @@ struct sr_service {
     bool is_learner;         /* this node, at the last tick */
     struct sr_list streams;  /* all struct service_stream */
     struct sr_list turns;    /* those with a turn */
-    struct sr_list jobs;     /* calls with threads of their own, until these have ended */
-    struct sr_list errands;  /* all struct service_errand */
-    struct sr_list ready_errands;
+    struct sr_list workers;     /* calls with threads of their own, until these have ended */
+    struct sr_list subrequests;  /* all struct api_subrequest */
+    struct sr_list ready_subrequests;
     struct service_watches *watches;
     struct sr_subject_encryptor *encryptor;
     bool is_draining; /* no stream may begin any more */

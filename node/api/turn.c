@@ -51,7 +51,7 @@ void api_on_msg(void *arg, struct sr_msg *list)
         handle_result(service, result);
         sr_result_free(result);
     }
-    service_errands_turn(service);
+    api_subrequests_poll(service);
     service_read_turn(service);
     service_watches_turn(service);
 }
@@ -71,7 +71,7 @@ void service_on_tick(void *arg, uint64_t now_ns)
     service_changes_check(service, now_ns);
     service_pending_expire(service, now_ns);
     service_streams_tick(service, now_ns);
-    service_jobs_reap(service, false);
+    api_workers_reap(service, false);
     service_users_tick(service, now_ns);
     service_audit_tick(service, now_ns);
     service->lacks_room = false;

@@ -44,7 +44,7 @@ void service_key_list(struct sr_service *service, struct sr_call *call, Protobuf
 }
 
 struct rotation {
-    struct service_job job;
+    struct api_worker worker;
     const struct sr_service_context *context;
     enum sr_key_kind kind;
     char *actor;
@@ -52,18 +52,18 @@ struct rotation {
     struct sr_err err;
 };
 
-static void run_rotation(struct service_job *job)
+static void run_rotation(struct api_worker *worker)
 {
-    struct rotation *rotation = sr_container(job, struct rotation, job);
+    struct rotation *rotation = sr_container(worker, struct rotation, worker);
     rotation->status = rotation->context->rotate_key(rotation->context->arg, rotation->kind, rotation->actor,
                                                  &rotation->err);
 }
 
 static void poll_rotation(struct sr_service *service, struct service_stream *stream)
 {
-    struct rotation *rotation = sr_container(stream, struct rotation, job.stream);
+    struct rotation *rotation = sr_container(stream, struct rotation, worker.stream);
     struct sr_call *call = stream->call;
-    if (!atomic_load(&rotation->job.ended)) {
+    if (!atomic_load(&rotation->worker.exited)) {
         return;
     }
     service_stream_cancel(service, stream);
@@ -77,23 +77,23 @@ static void poll_rotation(struct sr_service *service, struct service_stream *str
                  rotation->err.text);
 }
 
-static void end_call(struct sr_service *service, struct service_stream *stream)
+static void cancel_rotation(struct sr_service *service, struct service_stream *stream)
 {
     (void)service;
-    atomic_store(&sr_container(stream, struct service_job, stream)->stopping, true);
+    atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
 }
 
-static void free_rotation(struct service_job *job)
+static void free_rotation(struct api_worker *worker)
 {
-    struct rotation *rotation = sr_container(job, struct rotation, job);
+    struct rotation *rotation = sr_container(worker, struct rotation, worker);
     sr_free(rotation->actor);
     sr_free(rotation);
 }
 
 static void start_rotation(struct sr_service *service, struct sr_call *call, enum sr_key_kind kind)
 {
-    static const struct service_job_kind job_kind = {
-        .stream = {.turn = poll_rotation, .free = end_call, .serves_always = true},
+    static const struct api_worker_kind worker_kind = {
+        .stream = {.turn = poll_rotation, .free = cancel_rotation, .serves_always = true},
         .name = "sr-key-change",
         .run = run_rotation,
         .free = free_rotation};
@@ -101,8 +101,8 @@ static void start_rotation(struct sr_service *service, struct sr_call *call, enu
     rotation->context = service->context;
     rotation->kind = kind;
     rotation->actor = sr_strdup(call->actor);
-    if (!service_job_begin(service, &rotation->job, call, &job_kind)) {
-        free_rotation(&rotation->job);
+    if (!api_worker_start(service, &rotation->worker, call, &worker_kind)) {
+        free_rotation(&rotation->worker);
     }
 }
 

@@ -107,8 +107,8 @@ void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMes
 
 /* ---- Reload ---- */
 
-struct reload_job {
-    struct service_job job;
+struct reload_worker {
+    struct api_worker worker;
     const struct sr_service_context *context;
     struct sr_config_changes changes; /* these two: once the thread has ended */
     struct sr_err err;
@@ -121,11 +121,11 @@ void service_follow_reloads(struct sr_service *service)
     }
 }
 
-static void run_reload(struct service_job *job)
+static void run_reload(struct api_worker *worker)
 {
-    struct reload_job *own = sr_container(job, struct reload_job, job);
-    if (own->context->reload(own->context->arg, &own->changes, &own->err) == SR_OK) {
-        own->err.text[0] = '\0';
+    struct reload_worker *task = sr_container(worker, struct reload_worker, worker);
+    if (task->context->reload(task->context->arg, &task->changes, &task->err) == SR_OK) {
+        task->err.text[0] = '\0';
     }
 }
 
@@ -139,8 +139,8 @@ static size_t list_settings(struct sr_settings *settings, char **out)
 
 static void reload_turn(struct sr_service *service, struct service_stream *stream)
 {
-    struct reload_job *own = sr_container(stream, struct reload_job, job.stream);
-    if (!atomic_load(&own->job.ended)) {
+    struct reload_worker *task = sr_container(stream, struct reload_worker, worker.stream);
+    if (!atomic_load(&task->worker.exited)) {
         return;
     }
     struct sr_call *call = stream->call;
@@ -150,10 +150,10 @@ static void reload_turn(struct sr_service *service, struct service_stream *strea
     char *names[2][SR_SETTINGS_MAX];
     response.n_members = list_addresses(record, &addresses);
     response.members = addresses.pointers;
-    response.refusal = own->err.text;
-    response.n_changed = list_settings(&own->changes.taken, names[0]);
+    response.refusal = task->err.text;
+    response.n_changed = list_settings(&task->changes.taken, names[0]);
     response.changed = names[0];
-    response.n_needs_restart = list_settings(&own->changes.need_restart, names[1]);
+    response.n_needs_restart = list_settings(&task->changes.need_restart, names[1]);
     response.needs_restart = names[1];
     service_stream_cancel(service, stream);
     service_reply(service, call, 0, &response.base);
@@ -167,28 +167,28 @@ static void reload_tick(struct sr_service *service, struct service_stream *strea
 }
 
 /* The thread still uses the job. */
-static void leave_reload(struct sr_service *service, struct service_stream *stream)
+static void cancel_reload(struct sr_service *service, struct service_stream *stream)
 {
     (void)service;
-    atomic_store(&sr_container(stream, struct service_job, stream)->stopping, true);
+    atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
 }
 
-static void free_reload(struct service_job *job)
+static void free_reload(struct api_worker *worker)
 {
-    sr_free(sr_container(job, struct reload_job, job));
+    sr_free(sr_container(worker, struct reload_worker, worker));
 }
 
 void service_reload(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct service_job_kind kind = {
-        .stream = {.turn = reload_turn, .tick = reload_tick, .free = leave_reload},
+    static const struct api_worker_kind kind = {
+        .stream = {.turn = reload_turn, .tick = reload_tick, .free = cancel_reload},
         .name = "sr-reload",
         .run = run_reload,
         .free = free_reload};
-    struct reload_job *own = sr_zalloc(sizeof(*own));
+    struct reload_worker *task = sr_zalloc(sizeof(*task));
     (void)message;
-    own->context = service->context;
-    if (!service_job_begin(service, &own->job, call, &kind)) {
-        sr_free(own);
+    task->context = service->context;
+    if (!api_worker_start(service, &task->worker, call, &kind)) {
+        sr_free(task);
     }
 }
