@@ -189,9 +189,9 @@ static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEX
                                       .tls = &tls,
                                       .stop = bootstrap->stop};
     for (unsigned i = 0; i < bootstrap->config->peer.places_count; i++) {
-        const struct sr_config_place *place = &bootstrap->config->peer.places[i];
-        if (strcmp(place->name, member->name) == 0) {
-            options.address = place->peer_address;
+        const struct sr_config_address_override *override = &bootstrap->config->peer.places[i];
+        if (strcmp(override->name, member->name) == 0) {
+            options.address = override->peer_address;
         }
     }
     struct sr_bulk *bulk = NULL;

@@ -33,16 +33,16 @@ static void print_help(void)
 /* If only root can read the master key, root has opened the data, and may have made files. */
 static int give_back(const struct sr_config *config, struct sr_err *err)
 {
-    struct sr_place place;
-    int status = sr_place_find(config->data_dir, config->kek_file, "checking", &place, err);
-    return status == SR_OK && place.owner != 0 ? sr_place_give(&place, place.path, err) : status;
+    struct sr_destination destination;
+    int status = sr_destination_resolve(config->data_dir, config->kek_file, "checking", &destination, err);
+    return status == SR_OK && destination.owner != 0 ? sr_destination_chown(&destination, destination.path, err) : status;
 }
 
 static int check_node(const struct sr_config *config, struct sr_err *err)
 {
     static struct sr_survivor node; /* large */
     uint64_t bytes = 0;
-    sr_place_act_as_owner(config->data_dir, config->kek_file);
+    sr_destination_become_owner(config->data_dir, config->kek_file);
     int status = sr_survivor_open_in_place(config->data_dir, sr_config_master_key(config), &node, err);
     if (status == SR_OK) {
         output_result(NULL, "log      entries %" PRIu64 " to %" PRIu64 ", term %" PRIu64 "\n",

@@ -26,7 +26,7 @@ struct import {
     bool with_leased;
     int64_t bump;
     struct sr_config *config;
-    struct sr_place place; /* of data_dir */
+    struct sr_destination destination; /* of data_dir */
     struct sr_err err;
 };
 
@@ -87,12 +87,12 @@ static int make_from(struct import *import, int fd)
 {
     struct sr_err *err = &import->err;
     struct sr_from_etcd made;
-    if (mkdir(import->place.work, 0700) != 0 && errno != EEXIST) {
-        return sr_err_errno(err, SR_IO, errno, "create %s", import->place.work);
+    if (mkdir(import->destination.work, 0700) != 0 && errno != EEXIST) {
+        return sr_err_errno(err, SR_IO, errno, "create %s", import->destination.work);
     }
-    int status = sr_from_etcd_make(import->config, &import->place, fd, import->without_digest,
+    int status = sr_from_etcd_make(import->config, &import->destination, fd, import->without_digest,
                                    import->bump, &made, err);
-    (void)sr_copy_remove(import->place.work, NULL);
+    (void)sr_copy_remove(import->destination.work, NULL);
     if (status == SR_OK) {
         print_made(import, &made);
     }
@@ -113,9 +113,9 @@ static int import_cluster(struct import *import)
     struct sr_err *err = &import->err;
     const struct sr_config *config = import->config;
     int status =
-        sr_place_find(config->data_dir, config->kek_file, "importing", &import->place, err);
+        sr_destination_resolve(config->data_dir, config->kek_file, "importing", &import->destination, err);
     if (status == SR_OK) {
-        status = sr_place_check(&import->place, err);
+        status = sr_destination_check(&import->destination, err);
     }
     if (status != SR_OK) {
         return status;

@@ -37,7 +37,7 @@ struct rebuild {
     struct sr_config *config;
     const struct sr_config_member *self;
     const char *config_path;
-    struct sr_place place; /* of data_dir */
+    struct sr_destination destination; /* of data_dir */
     bool force;
     struct sr_err err;
 };
@@ -96,10 +96,10 @@ static int check_not_last_copy(struct rebuild *rebuild)
 static int move_aside(struct rebuild *rebuild)
 {
     char aside[PATH_MAX];
-    int status = sr_place_clear(&rebuild->place, aside, &rebuild->err);
+    int status = sr_destination_move_aside(&rebuild->destination, aside, &rebuild->err);
     if (status == SR_OK && aside[0] != 0) {
         output_result(json_pack("{ss ss}", "done", "moved", "to", aside), "moved    %s to %s\n",
-                      rebuild->place.path, aside);
+                      rebuild->destination.path, aside);
     }
     return status;
 }
@@ -107,9 +107,9 @@ static int move_aside(struct rebuild *rebuild)
 static int write_file(struct rebuild *rebuild, const char *name, const char *text, size_t size)
 {
     char path[PATH_MAX + 16];
-    snprintf(path, sizeof(path), "%s/%s", rebuild->place.path, name);
+    snprintf(path, sizeof(path), "%s/%s", rebuild->destination.path, name);
     int status = sr_newfile_write(path, 0600, text, size, &rebuild->err);
-    return status == SR_OK ? sr_place_give(&rebuild->place, path, &rebuild->err) : status;
+    return status == SR_OK ? sr_destination_chown(&rebuild->destination, path, &rebuild->err) : status;
 }
 
 /* Write what the next start needs to join (node/cluster/rejoin.h): the token, and whom to ask. */
@@ -128,7 +128,7 @@ static int write_token(struct rebuild *rebuild, const Members *members, uint64_t
     if (used >= sizeof(peers)) {
         return sr_err_set(&rebuild->err, SR_LIMIT, "too many members");
     }
-    int status = sr_place_make(&rebuild->place, &rebuild->err);
+    int status = sr_destination_create(&rebuild->destination, &rebuild->err);
     if (status != SR_OK) {
         return status;
     }
@@ -251,7 +251,7 @@ static int rebuild_node(struct rebuild *rebuild)
     if (status != SR_OK) {
         return status;
     }
-    status = sr_place_find(config->data_dir, config->kek_file, "rebuilding", &rebuild->place,
+    status = sr_destination_resolve(config->data_dir, config->kek_file, "rebuilding", &rebuild->destination,
                            &rebuild->err);
     if (status != SR_OK) {
         return status;

@@ -32,7 +32,7 @@ struct recover {
     size_t opened; /* how many of them must be closed */
     bool report_only;
     bool gone;             /* --i-know-they-are-gone */
-    struct sr_place place; /* of data_dir */
+    struct sr_destination destination; /* of data_dir */
     struct sr_err err;
 };
 
@@ -114,7 +114,7 @@ static int open_survivors(struct recover *recover)
 {
     for (size_t i = 0; i < recover->named; i++) {
         char copy[PATH_MAX + 32];
-        snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->place.work, i);
+        snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->destination.work, i);
         recover->opened = i + 1; /* it must be closed even if it cannot be opened */
         int status = sr_survivor_open(recover->dirs[i], recover->master_keys[i], copy,
                                       &recover->survivors[i], &recover->err);
@@ -170,7 +170,7 @@ static int make_cluster(struct recover *recover)
         return status;
     }
     struct sr_recovered made;
-    status = sr_recover_make(recover->config, best, &recover->place, &made, &recover->err);
+    status = sr_recover_make(recover->config, best, &recover->destination, &made, &recover->err);
     if (status != SR_OK) {
         return status;
     }
@@ -188,17 +188,17 @@ static int make_cluster(struct recover *recover)
 static int recover_cluster(struct recover *recover)
 {
     const struct sr_config *config = recover->config;
-    int status = sr_place_find(config->data_dir, config->kek_file, "recovering", &recover->place,
+    int status = sr_destination_resolve(config->data_dir, config->kek_file, "recovering", &recover->destination,
                                &recover->err);
     if (status != SR_OK) {
         return status;
     }
-    status = sr_copy_remove(recover->place.work, &recover->err);
+    status = sr_copy_remove(recover->destination.work, &recover->err);
     if (status != SR_OK) {
         return status;
     }
-    if (mkdir(recover->place.work, 0700) != 0) {
-        return sr_err_errno(&recover->err, SR_IO, errno, "create %s", recover->place.work);
+    if (mkdir(recover->destination.work, 0700) != 0) {
+        return sr_err_errno(&recover->err, SR_IO, errno, "create %s", recover->destination.work);
     }
     status = open_survivors(recover);
     if (status == SR_OK) {
@@ -207,7 +207,7 @@ static int recover_cluster(struct recover *recover)
     for (size_t i = 0; i < recover->opened; i++) {
         sr_survivor_close(&recover->survivors[i]);
     }
-    (void)sr_copy_remove(recover->place.work, NULL);
+    (void)sr_copy_remove(recover->destination.work, NULL);
     return status;
 }
 

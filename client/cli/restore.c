@@ -27,13 +27,13 @@
 
 /* ---- The plan: nothing is made before it is good ---- */
 
-static int take_place(struct restore *restore)
+static int find_destination(struct restore *restore)
 {
     struct sr_config *config = restore->config;
     const char *path = restore->to != NULL ? restore->to : config->data_dir;
     restore->data_dir = config->data_dir;
-    int status = sr_place_find(path, config->kek_file, "restoring", &restore->place, &restore->err);
-    config->data_dir = restore->place.path;
+    int status = sr_destination_resolve(path, config->kek_file, "restoring", &restore->destination, &restore->err);
+    config->data_dir = restore->destination.path;
     return status;
 }
 
@@ -47,7 +47,7 @@ static int open_inputs(struct restore *restore)
         status = sr_recovery_private_read(restore->key_path, &restore->key, err);
     }
     if (status == SR_OK && restore->config != NULL) {
-        status = take_place(restore);
+        status = find_destination(restore);
     }
     if (status != SR_OK) {
         return status;
@@ -123,16 +123,16 @@ static int make_directory(const char *path, struct sr_err *err)
 
 static void lock_path(const struct restore *restore, char ret_path[PATH_MAX + 8])
 {
-    snprintf(ret_path, PATH_MAX + 8, "%s/lock", restore->place.work);
+    snprintf(ret_path, PATH_MAX + 8, "%s/lock", restore->destination.work);
 }
 
 /* Make the directory for unfinished work, and lock it against another restore. */
 static int lock_work_dir(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
-    int status = sr_place_check(&restore->place, err);
+    int status = sr_destination_check(&restore->destination, err);
     if (status == SR_OK) {
-        status = make_directory(restore->place.work, err);
+        status = make_directory(restore->destination.work, err);
     }
     if (status == SR_OK && restore->fetch_dir != NULL) {
         status = make_directory(restore->fetch_dir, err);
@@ -151,7 +151,7 @@ static int lock_work_dir(struct restore *restore)
     }
     close(restore->lock_fd);
     restore->lock_fd = -1; /* so that unlock_work_dir does not remove the lock of another */
-    return sr_err_set(err, SR_REJECTED, "another restore works in %s", restore->place.work);
+    return sr_err_set(err, SR_REJECTED, "another restore works in %s", restore->destination.work);
 }
 
 /* Keep what was fetched for the next attempt, and remove the directory if it is empty. */
@@ -160,7 +160,7 @@ static void unlock_work_dir(const struct restore *restore)
     char path[PATH_MAX + 8];
     lock_path(restore, path);
     (void)unlink(path);
-    (void)rmdir(restore->place.work);
+    (void)rmdir(restore->destination.work);
 }
 
 /* Remove what was fetched, and nothing else: --work may name a directory with other files. */
@@ -217,7 +217,7 @@ static void print_made(const struct restore *restore, const struct sr_restored *
                   "start strongroomd with %s%s%s, look at the records, then let the others join:\n"
                   "docs/operations/disaster.md\n",
                   restore->config_path, restore->to != NULL ? " and data_dir: " : "",
-                  restore->to != NULL ? restore->place.path : "");
+                  restore->to != NULL ? restore->destination.path : "");
 }
 
 /* With --salvage, leave out the archive that @failed describes, if it is damaged, and ask for
@@ -245,14 +245,14 @@ static int execute_plan(struct restore *restore)
     struct restore_progress progress;
     struct sr_archive_keyring keys = {.recovery_private = restore->key};
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
-                                                               : restore->place.work};
+                                                               : restore->destination.work};
     struct sr_restore request = {.config = restore->config,
                               .plan = restore->plan,
                               .targets = targets_of(restore),
                               .fetch = &fetch,
                               .keys = &keys,
                               .subjects = restore->source.subjects,
-                              .place = &restore->place,
+                              .dest = &restore->destination,
                               .bump = restore->bump,
                               .fetched = restore_progress_fetch,
                               .staged = restore_progress_stage,
@@ -270,7 +270,7 @@ static int execute_plan(struct restore *restore)
     restore_progress_end(&progress);
     if (status == SR_OK) {
         clear_fetched(restore, &fetch);
-        (void)sr_copy_remove(restore->place.work, NULL);
+        (void)sr_copy_remove(restore->destination.work, NULL);
         print_made(restore, &made);
     }
     return status;

@@ -29,7 +29,7 @@ struct restore {
     struct sr_target *targets[PARALLEL_MAX]; /* the same one, opened several times */
     int64_t parallel;                        /* how often */
     struct sr_plan *plan;
-    struct sr_place place; /* of data_dir */
+    struct sr_destination destination; /* of data_dir */
     char *data_dir;        /* the configuration's own, put back before that is freed */
     int lock_fd;
     struct sr_plan_without excluded[RESTORE_EXCLUDED_MAX]; /* damaged archives that are left out */

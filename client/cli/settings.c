@@ -25,14 +25,14 @@ const struct setting_name setting_names[SETTING_COUNT] = {
 
 const char *settings_path(void)
 {
-    static const char *const places[][2] = {{"STRONGROOM_PROFILES", ""},
+    static const char *const locations[][2] = {{"STRONGROOM_PROFILES", ""},
                                             {"XDG_CONFIG_HOME", "/strongroom/profiles.json"},
                                             {"HOME", "/.config/strongroom/profiles.json"}};
     static char path[PATH_MAX];
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]) && *path == 0; i++) {
-        const char *value = getenv(places[i][0]);
+    for (size_t i = 0; i < sizeof(locations) / sizeof(locations[0]) && *path == 0; i++) {
+        const char *value = getenv(locations[i][0]);
         if (value != NULL && *value != 0) {
-            snprintf(path, sizeof(path), "%s%s", value, places[i][1]);
+            snprintf(path, sizeof(path), "%s%s", value, locations[i][1]);
         }
     }
     return path;

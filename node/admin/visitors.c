@@ -181,7 +181,7 @@ int sr_visitors_listen(const char *address, size_t connections, struct sr_visito
     }
     struct sr_visitors *visitors = sr_zalloc(sizeof(*visitors));
     visitors->listener = fd;
-    visitors->guests.places = connections;
+    visitors->guests.slots = connections;
     visitors->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (visitors->wake < 0) {
         status = sr_err_errno(err, SR_NETWORK, errno, "create an event descriptor");

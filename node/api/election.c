@@ -18,45 +18,45 @@ static void free_message(void *message)
 /* ---- Campaign ---- */
 
 struct campaign {
-    struct service_place place;
+    struct api_waiter waiter;
     struct sr_buf name;
 };
 
 static struct campaign *campaign_of(struct api_subrequest *subrequest)
 {
-    return sr_container(subrequest, struct campaign, place.subrequest);
+    return sr_container(subrequest, struct campaign, waiter.subrequest);
 }
 
-static void elected(struct service_place *place, int64_t revision)
+static void elected(struct api_waiter *waiter, int64_t revision)
 {
-    struct campaign *campaign = campaign_of(&place->subrequest);
+    struct campaign *campaign = campaign_of(&waiter->subrequest);
     V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
     V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
     struct sr_buf name = campaign->name;
-    struct sr_buf key = campaign->place.key;
-    campaign->name = campaign->place.key = (struct sr_buf){0}; /* they outlive the errand */
+    struct sr_buf key = campaign->waiter.key;
+    campaign->name = campaign->waiter.key = (struct sr_buf){0}; /* they outlive the errand */
     leader.name = service_data(&name);
     leader.key = service_data(&key);
-    leader.rev = campaign->place.revision;
-    leader.lease = campaign->place.lease;
+    leader.rev = campaign->waiter.revision;
+    leader.lease = campaign->waiter.lease;
     response.leader = &leader;
-    api_subrequest_reply(&campaign->place.subrequest, revision, &response.base);
+    api_subrequest_reply(&campaign->waiter.subrequest, revision, &response.base);
     sr_buf_close(&name);
     sr_buf_close(&key);
 }
 
 /* Make a transaction that puts @value if the leader's key still is his. */
 static void guard_put(struct service_guarded *guarded, Etcdserverpb__RequestOp *op,
-                      Etcdserverpb__PutRequest *put, const struct service_place *place)
+                      Etcdserverpb__PutRequest *put, const struct api_waiter *waiter)
 {
     etcdserverpb__request_op__init(op);
     etcdserverpb__put_request__init(put);
-    put->key = service_data(&place->key);
-    put->value = service_data(&place->value);
-    put->lease = place->lease;
+    put->key = service_data(&waiter->key);
+    put->value = service_data(&waiter->value);
+    put->lease = waiter->lease;
     op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     op->request_put = put;
-    service_guard(guarded, put->key, place->revision, op);
+    service_guard(guarded, put->key, waiter->revision, op);
 }
 
 /* The revision of a guarded change. 0: it failed, and so has the errand. */
@@ -83,24 +83,24 @@ void service_campaign(struct sr_service *service, struct sr_call *call, Protobuf
 {
     const V3electionpb__CampaignRequest *request = (V3electionpb__CampaignRequest *)message;
     struct campaign *campaign = sr_zalloc(sizeof(*campaign));
-    struct service_place *place = &campaign->place;
+    struct api_waiter *waiter = &campaign->waiter;
     sr_buf_append(&campaign->name, request->name.data, request->name.len);
-    service_queue_prefix(&place->prefix, request->name);
-    sr_buf_append(&place->value, request->value.data, request->value.len);
-    place->lease = request->lease;
-    place->expired_text = "election: not leader";
-    place->served = elected;
-    place->subrequest.close = close_campaign;
-    service_queue_enter(service, place, call);
+    service_queue_prefix(&waiter->prefix, request->name);
+    sr_buf_append(&waiter->value, request->value.data, request->value.len);
+    waiter->lease = request->lease;
+    waiter->expired_text = "election: not leader";
+    waiter->served = elected;
+    waiter->subrequest.close = close_campaign;
+    service_queue_enter(service, waiter, call);
 }
 
 /* ---- Proclaim and Resign: by who leads, as his key says ---- */
 
 static const char no_leader_field[] = "\"leader\" field must be provided";
 
-static struct service_place *place_of(struct api_subrequest *subrequest)
+static struct api_waiter *waiter_of(struct api_subrequest *subrequest)
 {
-    return sr_container(subrequest, struct service_place, subrequest);
+    return sr_container(subrequest, struct api_waiter, subrequest);
 }
 
 static void begin_as_leader(struct sr_service *service, struct sr_call *call,
@@ -111,14 +111,14 @@ static void begin_as_leader(struct sr_service *service, struct sr_call *call,
         sr_call_fail(call, SR_GRPC_UNKNOWN, no_leader_field);
         return;
     }
-    struct service_place *place = sr_zalloc(sizeof(*place));
-    sr_buf_append(&place->key, leader->key.data, leader->key.len);
-    sr_buf_append(&place->value, value.data, value.len);
-    place->revision = leader->rev;
-    place->lease = leader->lease;
-    place->subrequest.close = service_queue_close;
-    place->subrequest.is_short_lived = true;
-    api_subrequest_start(service, &place->subrequest, call, step);
+    struct api_waiter *waiter = sr_zalloc(sizeof(*waiter));
+    sr_buf_append(&waiter->key, leader->key.data, leader->key.len);
+    sr_buf_append(&waiter->value, value.data, value.len);
+    waiter->revision = leader->rev;
+    waiter->lease = leader->lease;
+    waiter->subrequest.close = service_queue_close;
+    waiter->subrequest.is_short_lived = true;
+    api_subrequest_start(service, &waiter->subrequest, call, step);
 }
 
 static void proclaimed(struct api_subrequest *subrequest)
@@ -138,7 +138,7 @@ static void proclaim(struct api_subrequest *subrequest)
     struct service_guarded guarded;
     Etcdserverpb__RequestOp op;
     Etcdserverpb__PutRequest put;
-    guard_put(&guarded, &op, &put, place_of(subrequest));
+    guard_put(&guarded, &op, &put, waiter_of(subrequest));
     api_subrequest_send(subrequest, TXN, &guarded.txn.base, proclaimed);
 }
 
@@ -148,17 +148,17 @@ void service_proclaim(struct sr_service *service, struct sr_call *call, Protobuf
     begin_as_leader(service, call, request->leader, request->value, proclaim);
 }
 
-static void resigned(struct service_place *place, int64_t revision)
+static void resigned(struct api_waiter *waiter, int64_t revision)
 {
     V3electionpb__ResignResponse response = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
-    api_subrequest_reply(&place->subrequest, revision, &response.base);
+    api_subrequest_reply(&waiter->subrequest, revision, &response.base);
 }
 
 static void resign(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
-    place->revision = place->revision > 0 ? place->revision : 0; /* never SERVICE_ANY_REVISION */
-    place->served = resigned;
+    struct api_waiter *waiter = waiter_of(subrequest);
+    waiter->revision = waiter->revision > 0 ? waiter->revision : 0; /* never SERVICE_ANY_REVISION */
+    waiter->served = resigned;
     service_queue_release(subrequest);
 }
 

@@ -116,14 +116,14 @@ static bool matches(const struct service_logins *logins, const struct remembered
 static void remember(struct service_logins *logins, const char *user, uint64_t since,
                      const char *password)
 {
-    struct remembered *place = find_remembered(logins, user);
-    if (place == NULL) {
-        place = &logins->remembered[logins->next];
+    struct remembered *entry = find_remembered(logins, user);
+    if (entry == NULL) {
+        entry = &logins->remembered[logins->next];
         logins->next = (logins->next + 1) % SR_LOGINS_REMEMBERED_MAX;
     }
-    *place = (struct remembered){.since = since};
-    (void)snprintf(place->user, sizeof(place->user), "%s", user);
-    hash_with_key(logins, password, place->password);
+    *entry = (struct remembered){.since = since};
+    (void)snprintf(entry->user, sizeof(entry->user), "%s", user);
+    hash_with_key(logins, password, entry->password);
 }
 
 /* ---- Tokens ---- */

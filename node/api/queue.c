@@ -26,9 +26,9 @@
 #define CREATED       ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE
 #define MODIFIED      ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD
 
-static struct service_place *place_of(struct api_subrequest *subrequest)
+static struct api_waiter *waiter_of(struct api_subrequest *subrequest)
 {
-    return sr_container(subrequest, struct service_place, subrequest);
+    return sr_container(subrequest, struct api_waiter, subrequest);
 }
 
 static void free_message(void *message)
@@ -110,18 +110,18 @@ static void left(struct api_subrequest *subrequest)
 
 /* Delete the key, unless a later call has written it. A call that found the key in the queue does
  * not know whether the lock was granted with it, so it also requires that the key still waits. */
-static void remove_key(struct service_place *place, api_subrequest_step *step)
+static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
 {
     struct service_guarded guarded;
     Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    request.key = service_data(&place->key);
+    request.key = service_data(&waiter->key);
     op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
     op.request_delete_range = &request;
-    service_guard(&guarded, request.key, place->revision, &op);
-    require(&guarded, request.key, MODIFIED, place->claim);
-    if (!place->is_new && place->ahead.size > 0) {
-        require(&guarded, service_data(&place->ahead), CREATED, place->ahead_revision);
+    service_guard(&guarded, request.key, waiter->revision, &op);
+    require(&guarded, request.key, MODIFIED, waiter->claim);
+    if (!waiter->is_new && waiter->ahead.size > 0) {
+        require(&guarded, service_data(&waiter->ahead), CREATED, waiter->ahead_revision);
     }
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -132,27 +132,27 @@ static void remove_key(struct service_place *place, api_subrequest_step *step)
     guarded.otherwise[0] = &get_op;
     guarded.txn.failure = guarded.otherwise;
     guarded.txn.n_failure = 1;
-    api_subrequest_send(&place->subrequest, TXN, &guarded.txn.base, step);
+    api_subrequest_send(&waiter->subrequest, TXN, &guarded.txn.base, step);
 }
 
 /* The client is gone: remove its key from the queue. */
 static void leave(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
-    if (!place->is_new && place->ahead.size == 0) {
+    struct api_waiter *waiter = waiter_of(subrequest);
+    if (!waiter->is_new && waiter->ahead.size == 0) {
         api_subrequest_free(subrequest);
         return;
     }
     api_subrequest_cancel(subrequest);
     subrequest->run_to_completion = true;
-    remove_key(place, left);
+    remove_key(waiter, left);
 }
 
 /* ---- Releasing ---- */
 
 static void released(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
+    struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__TxnResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
     if (response == NULL) {
@@ -160,35 +160,35 @@ static void released(struct api_subrequest *subrequest)
     }
     const Etcdserverpb__RangeResponse *kept =
         response->succeeded ? NULL : response->responses[0]->response_range;
-    if (kept != NULL && kept->n_kvs == 1 && kept->kvs[0]->create_revision == place->revision) {
+    if (kept != NULL && kept->n_kvs == 1 && kept->kvs[0]->create_revision == waiter->revision) {
         /* Only the client knows whether it still wants the release. */
         api_subrequest_fail_api(subrequest, SR_API_LOCK_KEY_CHANGED);
     } else {
-        place->served(place, response->header->revision);
+        waiter->served(waiter, response->header->revision);
     }
     free_message(response);
 }
 
 static void found_key(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
+    struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__RangeResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
     if (response == NULL) {
         return;
     }
-    if (place->revision == SERVICE_ANY_REVISION) {
-        place->revision = response->n_kvs == 1 ? response->kvs[0]->create_revision : 0;
+    if (waiter->revision == SERVICE_ANY_REVISION) {
+        waiter->revision = response->n_kvs == 1 ? response->kvs[0]->create_revision : 0;
     }
-    place->claim = response->n_kvs == 1 ? response->kvs[0]->mod_revision : 0;
+    waiter->claim = response->n_kvs == 1 ? response->kvs[0]->mod_revision : 0;
     free_message(response);
-    remove_key(place, released);
+    remove_key(waiter, released);
 }
 
 void service_queue_release(struct api_subrequest *subrequest)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = service_data(&place_of(subrequest)->key);
+    request.key = service_data(&waiter_of(subrequest)->key);
     request.keys_only = 1;
     api_subrequest_send(subrequest, RANGE, &request.base, found_key);
 }
@@ -243,22 +243,22 @@ static void watched(struct api_subrequest *subrequest)
 
 static void found_another(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
+    struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__RangeResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
     if (response == NULL) {
         return;
     }
-    sr_buf_clear(&place->ahead);
-    if (response->n_kvs == 0 || response->kvs[0]->create_revision != place->revision) {
-        place->is_new = false;
-        api_subrequest_fail(subrequest, place->expired_text);
+    sr_buf_clear(&waiter->ahead);
+    if (response->n_kvs == 0 || response->kvs[0]->create_revision != waiter->revision) {
+        waiter->is_new = false;
+        api_subrequest_fail(subrequest, waiter->expired_text);
     } else if (response->n_kvs == 1) {
-        place->served(place, response->header->revision);
+        waiter->served(waiter, response->header->revision);
     } else {
         const Mvccpb__KeyValue *ahead = response->kvs[1];
-        sr_buf_append(&place->ahead, ahead->key.data, ahead->key.len);
-        place->ahead_revision = ahead->create_revision;
+        sr_buf_append(&waiter->ahead, ahead->key.data, ahead->key.len);
+        waiter->ahead_revision = ahead->create_revision;
         service_queue_watch(subrequest, ahead->key, (ProtobufCBinaryData){0},
                             response->header->revision + 1, watched);
     }
@@ -268,11 +268,11 @@ static void found_another(struct api_subrequest *subrequest)
 /* Read this call's key and its predecessor, both at one revision. */
 static void find_predecessor(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
+    struct api_waiter *waiter = waiter_of(subrequest);
     struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request =
-        service_queue_range(&place->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
-    request.max_create_revision = place->revision;
+        service_queue_range(&waiter->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
+    request.max_create_revision = waiter->revision;
     request.limit = 2;
     request.keys_only = 1;
     api_subrequest_send(subrequest, RANGE, &request.base, found_another);
@@ -283,16 +283,16 @@ static void find_predecessor(struct api_subrequest *subrequest)
 
 static void entered(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
+    struct api_waiter *waiter = waiter_of(subrequest);
     Etcdserverpb__TxnResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
     if (response == NULL) {
         return;
     }
-    place->is_new = response->succeeded;
-    place->claim = response->header->revision;
-    place->revision = response->succeeded
-                          ? place->claim
+    waiter->is_new = response->succeeded;
+    waiter->claim = response->header->revision;
+    waiter->revision = response->succeeded
+                          ? waiter->claim
                           : response->responses[0]->response_range->kvs[0]->create_revision;
     free_message(response);
     subrequest->run_to_completion = false;
@@ -305,20 +305,20 @@ static void entered(struct api_subrequest *subrequest)
 
 static void enter(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
+    struct api_waiter *waiter = waiter_of(subrequest);
     struct service_guarded guarded;
     Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
     char lease[24]; /* as Go writes it: a number below 0 with a minus */
-    uint64_t number = place->lease < 0 ? -(uint64_t)place->lease : (uint64_t)place->lease;
-    int size = snprintf(lease, sizeof(lease), "%s%" PRIx64, place->lease < 0 ? "-" : "", number);
-    sr_buf_append(&place->key, place->prefix.data, place->prefix.size);
-    sr_buf_append(&place->key, lease, (size_t)size);
-    put.key = get.key = service_data(&place->key);
-    put.value = service_data(&place->value);
-    put.lease = place->lease;
+    uint64_t number = waiter->lease < 0 ? -(uint64_t)waiter->lease : (uint64_t)waiter->lease;
+    int size = snprintf(lease, sizeof(lease), "%s%" PRIx64, waiter->lease < 0 ? "-" : "", number);
+    sr_buf_append(&waiter->key, waiter->prefix.data, waiter->prefix.size);
+    sr_buf_append(&waiter->key, lease, (size_t)size);
+    put.key = get.key = service_data(&waiter->key);
+    put.value = service_data(&waiter->value);
+    put.lease = waiter->lease;
     put_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
     put_op.request_put = &put;
     get_op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
@@ -326,7 +326,7 @@ static void enter(struct api_subrequest *subrequest)
     service_guard(&guarded, put.key, 0, &put_op);
     Etcdserverpb__RequestOp claim_op = put_op;
     Etcdserverpb__PutRequest claim = put;
-    claim.ignore_value = place->keeps_value;
+    claim.ignore_value = waiter->keeps_value;
     claim_op.request_put = &claim;
     guarded.otherwise[0] = &get_op;
     guarded.otherwise[1] = &claim_op;
@@ -343,7 +343,7 @@ static void granted(struct api_subrequest *subrequest)
     if (response == NULL) {
         return;
     }
-    place_of(subrequest)->lease = response->id;
+    waiter_of(subrequest)->lease = response->id;
     free_message(response);
     enter(subrequest);
 }
@@ -351,7 +351,7 @@ static void granted(struct api_subrequest *subrequest)
 static void begin(struct api_subrequest *subrequest)
 {
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    if (place_of(subrequest)->lease != 0) {
+    if (waiter_of(subrequest)->lease != 0) {
         enter(subrequest);
         return;
     }
@@ -361,19 +361,19 @@ static void begin(struct api_subrequest *subrequest)
 
 void service_queue_close(struct api_subrequest *subrequest)
 {
-    struct service_place *place = place_of(subrequest);
-    sr_buf_close(&place->prefix);
-    sr_buf_close(&place->value);
-    sr_buf_close(&place->key);
-    sr_buf_close(&place->ahead);
+    struct api_waiter *waiter = waiter_of(subrequest);
+    sr_buf_close(&waiter->prefix);
+    sr_buf_close(&waiter->value);
+    sr_buf_close(&waiter->key);
+    sr_buf_close(&waiter->ahead);
 }
 
-void service_queue_enter(struct sr_service *service, struct service_place *place,
+void service_queue_enter(struct sr_service *service, struct api_waiter *waiter,
                          struct sr_call *call)
 {
-    place->subrequest.on_client_gone = leave;
-    if (place->subrequest.close == NULL) {
-        place->subrequest.close = service_queue_close;
+    waiter->subrequest.on_client_gone = leave;
+    if (waiter->subrequest.close == NULL) {
+        waiter->subrequest.close = service_queue_close;
     }
-    api_subrequest_start(service, &place->subrequest, call, begin);
+    api_subrequest_start(service, &waiter->subrequest, call, begin);
 }

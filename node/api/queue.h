@@ -11,7 +11,7 @@
 #include "proto/watch.pb-c.h"
 
 /* Starts as zeros. Set what is wanted, then enter the queue. */
-struct service_place {
+struct api_waiter {
     struct api_subrequest subrequest;
     int64_t lease;        /* 0: a new one of a minute, as in etcd */
     struct sr_buf prefix; /* see service_queue_prefix */
@@ -19,7 +19,7 @@ struct service_place {
     bool keeps_value;     /* a key that exists keeps its value */
     const char *expired_text;     /* what a client hears whose lease has ended while he waited */
     /* The key is first in the queue, or was released, at @revision: respond to the client. */
-    void (*served)(struct service_place *place, int64_t revision);
+    void (*served)(struct api_waiter *waiter, int64_t revision);
 
     struct sr_buf key;
     int64_t revision;       /* that created the key */
@@ -29,7 +29,7 @@ struct service_place {
     int64_t ahead_revision; /* that created it */
 };
 
-void service_queue_enter(struct sr_service *service, struct service_place *place,
+void service_queue_enter(struct sr_service *service, struct api_waiter *waiter,
                          struct sr_call *call);
 
 /* Free what a place has; its errand.close, unless that does more. */

@@ -48,12 +48,12 @@ void table_add(struct table *table, struct table_item *item)
 
 void table_remove(struct table *table, struct table_item *item)
 {
-    struct table_item **place = bucket_of(table, item->hash);
-    while (*place != item) {
-        sr_check(*place != NULL);
-        place = &(*place)->next;
+    struct table_item **at = bucket_of(table, item->hash);
+    while (*at != item) {
+        sr_check(*at != NULL);
+        at = &(*at)->next;
     }
-    *place = item->next;
+    *at = item->next;
     table->count--;
     if (table->bucket_count > BUCKETS_MIN && table->count < table->bucket_count / 8) {
         resize_table(table, table->bucket_count / 4);

@@ -26,7 +26,7 @@ struct slice {
     struct sr_buf body;
     int64_t revision;          /* of the last event in the body; 0: it is empty */
     size_t whole;              /* so many bytes of the body are whole revisions ... */
-    struct sr_feed_place then; /* ... and the watcher goes on here when it has had them */
+    struct sr_event_position then; /* ... and the watcher goes on here when it has had them */
     size_t events;
 };
 
@@ -61,7 +61,7 @@ static bool send_events(struct slice *slice, size_t size, bool is_fragment)
 }
 
 /* Pack the current event of @feed. SR_LIMIT: the client does not take what came before it. */
-static int add_event(struct slice *slice, struct sr_feed *feed, struct sr_feed_place before,
+static int add_event(struct slice *slice, struct sr_feed *feed, struct sr_event_position before,
                      struct sr_err *err)
 {
     struct watcher *watcher = slice->watcher;
@@ -71,7 +71,7 @@ static int add_event(struct slice *slice, struct sr_feed *feed, struct sr_feed_p
         if (!send_events(slice, size, true)) {
             return SR_LIMIT;
         }
-        watcher->place = before;
+        watcher->position = before;
         slice->whole = 0;
     }
     slice->events++;
@@ -86,7 +86,7 @@ static int read_events(struct slice *slice, struct sr_feed *feed, struct sr_err 
     size_t revisions = 0;
     for (;;) {
         struct sr_feed_event event;
-        struct sr_feed_place before = sr_feed_place(feed);
+        struct sr_event_position before = sr_event_position(feed);
         int status = sr_feed_next(feed, &work, &event, err);
         if (status != SR_OK) {
             return status;
@@ -96,7 +96,7 @@ static int read_events(struct slice *slice, struct sr_feed *feed, struct sr_err 
         }
         if (event.revision != slice->revision) {
             slice->whole = slice->body.size;
-            slice->then = (struct sr_feed_place){.revision = event.revision};
+            slice->then = (struct sr_event_position){.revision = event.revision};
             if (revisions++ == REVISIONS_MAX || slice->whole >= BATCH_BYTES) {
                 return SR_OK;
             }
@@ -112,7 +112,7 @@ static int read_events(struct slice *slice, struct sr_feed *feed, struct sr_err 
 /* ---- What becomes of a slice ---- */
 
 /* Keep what there is of a revision, and go on with it in the next turn. */
-static void keep_body(struct slice *slice, struct sr_feed_place next)
+static void keep_body(struct slice *slice, struct sr_event_position next)
 {
     struct service_watches *watches = slice->watches;
     struct watcher *watcher = slice->watcher;
@@ -140,7 +140,7 @@ static void keep_body(struct slice *slice, struct sr_feed_place next)
     slice->body = (struct sr_buf){0};
 }
 
-static void settle_slice(struct slice *slice, int status, struct sr_feed_place next)
+static void settle_slice(struct slice *slice, int status, struct sr_event_position next)
 {
     struct service_watches *watches = slice->watches;
     struct watcher *watcher = slice->watcher;
@@ -156,8 +156,8 @@ static void settle_slice(struct slice *slice, int status, struct sr_feed_place n
         watcher_fall_behind(watches, watcher); /* it waits for its client */
         return;
     }
-    watcher->place = slice->then;
-    if (watcher->place.revision > slice->until) {
+    watcher->position = slice->then;
+    if (watcher->position.revision > slice->until) {
         watcher_go_live(watches, watcher, slice->until);
     } else {
         watcher_fall_behind(watches, watcher); /* its next turn comes after those of the others */
@@ -171,15 +171,15 @@ void watch_history_read(struct service_watches *watches, struct sr_view *view)
         watcher_fall_behind(watches, watcher);
         return;
     }
-    if (watcher->place.revision < sr_view_compact_revision(view)) {
+    if (watcher->position.revision < sr_view_compact_revision(view)) {
         watcher_give_up(watches, watcher, sr_view_compact_revision(view), "");
         return;
     }
     struct slice slice = {.watches = watches,
                           .watcher = watcher,
                           .until = sr_view_revision(view),
-                          .then = watcher->place};
-    struct sr_feed_place next = watcher->place;
+                          .then = watcher->position};
+    struct sr_event_position next = watcher->position;
     if (watches->long_read.watcher == watcher) {
         slice.body = watches->long_read.body;
         watches->long_read.body = (struct sr_buf){0};
@@ -190,7 +190,7 @@ void watch_history_read(struct service_watches *watches, struct sr_view *view)
     const struct sr_interval interval = watch_set_interval(watcher->set);
     struct sr_feed *feed = sr_feed_open(view, next, &interval);
     int status = read_events(&slice, feed, &err);
-    next = sr_feed_place(feed);
+    next = sr_event_position(feed);
     sr_feed_close(feed);
     if (status == SR_OK || status == SR_AGAIN || status == SR_NOT_FOUND) {
         settle_slice(&slice, status, next);

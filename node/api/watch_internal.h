@@ -61,7 +61,7 @@ struct watcher {
     struct watch_stream *stream;
     struct watch_set *set;
     int64_t id;
-    struct sr_feed_place place; /* it has had all events before */
+    struct sr_event_position position; /* it has had all events before */
     uint32_t last_match : 23;   /* watch_live.c, while it delivers a revision */
     enum watcher_state state : 2;
     bool is_future : 1; /* place is a start revision that the store may not have reached yet */
@@ -105,7 +105,7 @@ struct service_watches {
 
     /* The reader of those that are live. */
     size_t live_count;
-    struct sr_feed_place next; /* they have had everything before */
+    struct sr_event_position next; /* they have had everything before */
     bool is_long;              /* the revision at next is too long to be delivered live */
     struct sr_store_notifier notifier;
     bool notifier_armed; /* it is set, or its mail is on the way */
@@ -121,7 +121,7 @@ struct service_watches {
     struct {
         const struct watcher *watcher; /* NULL: none */
         struct sr_buf body;
-        struct sr_feed_place next;
+        struct sr_event_position next;
     } long_read;
 };
 
@@ -202,7 +202,7 @@ static inline int64_t watch_live_revision(const struct service_watches *watches)
 static inline bool watcher_is_synced(const struct watcher *watcher, int64_t revision)
 {
     return watcher->state == WATCHER_LIVE &&
-           watcher->place.revision <= revision + !watcher->is_future;
+           watcher->position.revision <= revision + !watcher->is_future;
 }
 
 /* ---- watch_progress.c: only watchers with progress_notify are notified ---- */

@@ -51,7 +51,7 @@ static void on_set(void *arg, struct watch_set *set)
     struct search *search = arg;
     for (struct sr_list *at = set->live.next; at != &set->live; at = at->next) {
         struct watcher *watcher = sr_container(at, struct watcher, turn);
-        if (watcher->place.revision > search->event->revision ||
+        if (watcher->position.revision > search->event->revision ||
             !watcher_wants(watcher, search->event)) {
             continue;
         }
@@ -118,7 +118,7 @@ static void deliver_to(struct service_watches *watches, const struct watch_match
             return;
         }
     }
-    watcher->place = (struct sr_feed_place){.revision = revision};
+    watcher->position = (struct sr_event_position){.revision = revision};
     watcher_fall_behind(watches, watcher);
 }
 
@@ -161,7 +161,7 @@ static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint
     while (status == SR_OK) {
         struct sr_feed_event event;
         status = sr_feed_next(feed, &work, &event, err);
-        watches->next = sr_feed_place(feed);
+        watches->next = sr_event_position(feed);
         if (status == SR_AGAIN && sr_clock_monotonic_ns() < deadline_ns) {
             work = STEP_EVENTS;
             status = SR_OK;
@@ -174,7 +174,7 @@ static int read_feed(struct service_watches *watches, struct sr_feed *feed, uint
             deliver_revision(watches, revision, watches->is_long);
             watches->is_long = false;
             if (status == SR_OK && sr_clock_monotonic_ns() >= deadline_ns) {
-                watches->next = (struct sr_feed_place){.revision = event.revision};
+                watches->next = (struct sr_event_position){.revision = event.revision};
                 return SR_AGAIN;
             }
         }
@@ -200,8 +200,8 @@ static void drop_all(struct service_watches *watches)
             if (watcher->state != WATCHER_LIVE) {
                 continue;
             }
-            if (watcher->place.revision < watches->next.revision) {
-                watcher->place = (struct sr_feed_place){.revision = watches->next.revision};
+            if (watcher->position.revision < watches->next.revision) {
+                watcher->position = (struct sr_event_position){.revision = watches->next.revision};
             }
             watcher_fall_behind(watches, watcher);
         }

@@ -53,7 +53,7 @@ static void enter_live(struct service_watches *watches, struct watcher *watcher,
     watcher->state = WATCHER_LIVE;
     sr_list_append(&watcher->set->live, &watcher->turn);
     if (watches->live_count++ == 0) {
-        watches->next = (struct sr_feed_place){.revision = revision + 1};
+        watches->next = (struct sr_event_position){.revision = revision + 1};
         watches->is_long = false;
         watches->has_new_events = true;
         service_go_on(watches->service);
@@ -130,7 +130,7 @@ void watcher_add(struct service_watches *watches, struct watch_stream *stream, i
     int64_t start = request->start_revision;
     watcher->stream = stream;
     watcher->id = id;
-    watcher->place.revision = start == 0 ? published + 1 : start;
+    watcher->position.revision = start == 0 ? published + 1 : start;
     watcher->is_future = start > published;
     watcher->with_previous = request->prev_kv;
     watcher->fragments = request->fragment;
@@ -149,7 +149,7 @@ void watcher_add(struct service_watches *watches, struct watch_stream *stream, i
     table_add(&watches->by_id, &watcher->by_id);
     watcher->set = watch_index_get(&watches->index, interval);
     count_watcher(watches, watcher, 1);
-    if (watcher->place.revision > published) {
+    if (watcher->position.revision > published) {
         enter_live(watches, watcher, published);
     } else {
         enter_state(watches, watcher, WATCHER_BEHIND);

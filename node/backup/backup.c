@@ -33,9 +33,9 @@ static int start_upload(struct upload *upload, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    sr_object_name(backup->place, backup->kind, backup->sequence, header.revision,
+    sr_object_name(backup->prefix_id, backup->kind, backup->sequence, header.revision,
                    SR_OBJECT_ARCHIVE, backup->archive_name);
-    sr_object_name(backup->place, backup->kind, backup->sequence, header.revision,
+    sr_object_name(backup->prefix_id, backup->kind, backup->sequence, header.revision,
                    SR_OBJECT_MANIFEST, backup->manifest_name);
     struct sr_target_put_options options = {.retain_until_ms = backup->locked_until_ms};
     backup->is_target_error = true;
@@ -75,7 +75,7 @@ static int write_archive(struct sr_backup *backup, const struct sr_archive_keys 
 {
     const struct sr_backup_context *context = backup->context;
     struct sr_archive_options options = {
-        .keys = keys, .time_ms = backup->begun_ms, .cluster_id = backup->place};
+        .keys = keys, .time_ms = backup->begun_ms, .cluster_id = backup->prefix_id};
     if (backup->kind == SR_ARCHIVE_FULL) {
         return sr_archive_write_full(context->store, &options, sink, &backup->info, err);
     }

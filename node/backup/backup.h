@@ -22,7 +22,7 @@ struct sr_backup {
     const Strongroom__OffsiteRecord *catalog; /* the backup catalogue, as of the claim */
     enum sr_archive_kind kind;
     uint64_t sequence;
-    uint64_t place;     /* the cluster id in its name */
+    uint64_t prefix_id;     /* the cluster id in its name */
     int64_t since;      /* changes */
     atomic_bool *lost;  /* another member has the claim now: stop */
     atomic_ullong *progress_bytes; /* counts the bytes that were sent; may be NULL */

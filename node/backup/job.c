@@ -141,7 +141,7 @@ static const Strongroom__OffsiteClaim *held_claim(const struct sr_backup_job *jo
 }
 
 /* Decide where the backup goes. False: that failed. */
-static bool settle_claimed(struct sr_backup_job *job)
+static bool select_claimed_prefix(struct sr_backup_job *job)
 {
     struct sr_err err = {0};
     Strongroom__OffsiteRecord *catalog = NULL;
@@ -150,7 +150,7 @@ static bool settle_claimed(struct sr_backup_job *job)
     if (held != NULL) {
         atomic_store(&job->lost, false);
         atomic_store(&job->claim_number, held->number);
-        status = job_settle(job, catalog, held, &err);
+        status = job_select_prefix(job, catalog, held, &err);
     }
     if (held != NULL && status != SR_OK) {
         job_fail(job, held, &err);
@@ -162,7 +162,7 @@ static bool settle_claimed(struct sr_backup_job *job)
 static void back_up_claimed(struct sr_backup_job *job)
 {
     Strongroom__OffsiteRecord *catalog = NULL;
-    if (!settle_claimed(job)) {
+    if (!select_claimed_prefix(job)) {
         return;
     }
     const Strongroom__OffsiteClaim *held = held_claim(job, &catalog);

@@ -38,7 +38,7 @@ void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *
  * record and the claim's sequence, so read both again.
  * SR_REJECTED: it has to go to a place that not all members support. SR_AGAIN: the record was not
  * changed. Any other status comes from the target. */
-int job_settle(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
+int job_select_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                const Strongroom__OffsiteClaim *claim, struct sr_err *err);
 
 /* End @claim without a backup, because of @err from the target. */

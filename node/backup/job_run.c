@@ -126,13 +126,13 @@ static void await_flush(const struct sr_backup_job *job)
 
 /* Remove unfinished uploads of killed processes, and backups that need not be kept. If the target
  * is full, this makes room for the next backup. */
-static void tidy(struct sr_backup_job *job, uint64_t place)
+static void tidy(struct sr_backup_job *job, uint64_t prefix_id)
 {
     const char *name = job->config->name;
     struct sr_err err = {0};
     uint64_t count = 0;
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_prefix(place, job->kind, prefix);
+    sr_object_prefix(prefix_id, job->kind, prefix);
     prefix[strcspn(prefix, "/") + 1] = 0; /* covers full and incremental backups */
     if (sr_target_clean(job->target, prefix, CLEAN_AGE_MS, &count, &err) != SR_OK) {
         sr_log(SR_LOG_WARN, "offsite", "cannot clean, ignoring", "target=%s reason=\"%s\"", name,
@@ -209,7 +209,7 @@ static void give_up(struct sr_backup_job *job, const struct sr_backup *backup, u
         fail_backup(job, backup, number, backup->is_target_error ? reason_of(status) : SR_BACKUP_STORE,
                     err);
         if (status == SR_NO_SPACE && backup->is_target_error && job->kind == SR_ARCHIVE_FULL) {
-            tidy(job, backup->place);
+            tidy(job, backup->prefix_id);
         }
     }
 }
@@ -278,7 +278,7 @@ void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog
         .catalog = catalog,
         .kind = job->kind,
         .sequence = claim->sequence,
-        .place = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
+        .prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
         .lost = &job->lost,
         .progress_bytes = &job->metrics.progress_bytes,
     };
@@ -296,7 +296,7 @@ void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog
                                               : make_backup(job, &backup, claim->number);
     sr_gauge_set(&job->metrics.in_progress, 0);
     if (job->kind == SR_ARCHIVE_FULL && status == SR_OK) {
-        tidy(job, backup.place);
+        tidy(job, backup.prefix_id);
         if (context->env.on_full_backup != NULL) {
             context->env.on_full_backup(context->env.arg, job->config->name, backup.sequence);
         }

@@ -12,7 +12,7 @@
 
 /* ---- One ---- */
 
-int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts,
+int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
                    const Strongroom__OffsiteRecord *catalog, const char *target_name,
                    enum sr_owner *ret, struct sr_err *err)
 {
@@ -26,11 +26,11 @@ int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts
     const struct sr_manifest_expect expect = {
         .name = name, .cluster_id = parts->cluster_id, .target = target_name};
     int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
-    *ret = status == SR_NOT_FOUND ? SR_OWNER_NOBODY : SR_OWNER_OTHERS;
+    *ret = status == SR_NOT_FOUND ? SR_OWNER_NONE : SR_OWNER_FOREIGN;
     if (status == SR_OK &&
         sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
         sr_backup_is_own_signer(catalog, manifest->public_key)) {
-        *ret = SR_OWNER_US;
+        *ret = SR_OWNER_SELF;
     }
     sr_manifest_free(manifest);
     sr_free(data);
@@ -115,7 +115,7 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
 #define LOOKED_AT_MAX 1024
 
 struct looking {
-    struct sr_place_found *found;
+    struct sr_prefix_contents *found;
     struct sr_object_parts last;
     struct sr_object_parts list[LOOKED_AT_MAX]; /* the newest manifests, as a ring */
     size_t count;
@@ -137,22 +137,22 @@ static int take_object(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
-/* Whether the newest changes at @place are somebody else's. They may outlive their full backups. */
-static int check_incremental_owner(struct sr_target *target, uint64_t place,
+/* Whether the newest changes at @prefix_id are somebody else's. They may outlive their full backups. */
+static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
                            const Strongroom__OffsiteRecord *catalog, bool *ret_others,
                            struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    struct sr_place_found found = {0};
+    struct sr_prefix_contents found = {0};
     struct looking *looking = sr_zalloc(sizeof(*looking));
     looking->found = &found;
-    sr_object_prefix(place, SR_ARCHIVE_INCREMENTAL, prefix);
+    sr_object_prefix(prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
     int status = sr_target_list(target, prefix, take_object, looking, err);
     if (status == SR_OK && looking->count > 0) {
-        enum sr_owner owner = SR_OWNER_NOBODY;
-        status = sr_place_whose(target, &looking->list[(looking->count - 1) % LOOKED_AT_MAX],
+        enum sr_owner owner = SR_OWNER_NONE;
+        status = sr_prefix_find_owner(target, &looking->list[(looking->count - 1) % LOOKED_AT_MAX],
                                 catalog, NULL, &owner, err);
-        *ret_others = owner == SR_OWNER_OTHERS;
+        *ret_others = owner == SR_OWNER_FOREIGN;
     }
     sr_free(looking);
     return status;
@@ -160,29 +160,29 @@ static int check_incremental_owner(struct sr_target *target, uint64_t place,
 
 /* Full backups are checked. The incremental ones belong to the same owner, and are looked at when
  * there is no full one. */
-int sr_place_look(struct sr_target *target, uint64_t place, enum sr_archive_kind kind,
-                  const Strongroom__OffsiteRecord *catalog, struct sr_place_found *ret,
+int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
+                  const Strongroom__OffsiteRecord *catalog, struct sr_prefix_contents *ret,
                   struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct looking *looking = sr_zalloc(sizeof(*looking));
-    *ret = (struct sr_place_found){0};
+    *ret = (struct sr_prefix_contents){0};
     looking->found = ret;
-    sr_object_prefix(place, kind, prefix);
+    sr_object_prefix(prefix_id, kind, prefix);
     int status = sr_target_list(target, prefix, take_object, looking, err);
     size_t count = looking->count < LOOKED_AT_MAX ? looking->count : LOOKED_AT_MAX;
     for (size_t i = 0; status == SR_OK && kind == SR_ARCHIVE_FULL && !ret->others && i < count;
          i++) {
-        enum sr_owner owner = SR_OWNER_NOBODY;
-        status = sr_place_whose(target, &looking->list[i], catalog, NULL, &owner, err);
-        ret->others = owner == SR_OWNER_OTHERS;
+        enum sr_owner owner = SR_OWNER_NONE;
+        status = sr_prefix_find_owner(target, &looking->list[i], catalog, NULL, &owner, err);
+        ret->others = owner == SR_OWNER_FOREIGN;
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
         /* Somebody has begun to make backups here, perhaps just now. */
         ret->others = !sr_prefix_is_own_archive(target, &looking->last, catalog);
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && ret->highest == 0) {
-        status = check_incremental_owner(target, place, catalog, &ret->others, err);
+        status = check_incremental_owner(target, prefix_id, catalog, &ret->others, err);
     }
     sr_free(looking);
     return status;

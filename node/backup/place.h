@@ -20,14 +20,14 @@
 #include "storage/backup/manifest.h"
 
 enum sr_owner {
-    SR_OWNER_NOBODY, /* there is nothing */
-    SR_OWNER_US,
-    SR_OWNER_OTHERS /* or it is not known */
+    SR_OWNER_NONE, /* there is nothing */
+    SR_OWNER_SELF,
+    SR_OWNER_FOREIGN /* or it is not known */
 };
 
 /* Find out who signed the manifest of @parts. If we signed it for another target than @target_name
  * (NULL: any), it counts as somebody else's. Any status but SR_OK comes from the target. */
-int sr_place_whose(struct sr_target *target, const struct sr_object_parts *parts,
+int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
                    const Strongroom__OffsiteRecord *catalog, const char *target_name,
                    enum sr_owner *ret, struct sr_err *err);
 /* Whether the archive of @parts, which has no manifest, is encrypted with this cluster's key. */
@@ -41,12 +41,12 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
                            const struct sr_backup_context *context);
 
 /* What is already there, where a chain would begin. */
-struct sr_place_found {
+struct sr_prefix_contents {
     uint64_t highest; /* sequence; 0: nothing is there */
     bool others;      /* some of it belongs to somebody else */
 };
-int sr_place_look(struct sr_target *target, uint64_t place, enum sr_archive_kind kind,
-                  const Strongroom__OffsiteRecord *catalog, struct sr_place_found *ret,
+int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
+                  const Strongroom__OffsiteRecord *catalog, struct sr_prefix_contents *ret,
                   struct sr_err *err);
 
 #endif

@@ -65,7 +65,7 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
 }
 
 static void check_full_backups(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-                              uint64_t place)
+                              uint64_t prefix_id)
 {
     static const unsigned both = 1u << SR_OBJECT_ARCHIVE | 1u << SR_OBJECT_MANIFEST;
     struct seen seen = {.catalog = catalog,
@@ -73,7 +73,7 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Offs
                         .types = sr_calloc(catalog->n_entry + 1, sizeof(*seen.types))};
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_prefix(place, SR_ARCHIVE_FULL, prefix);
+    sr_object_prefix(prefix_id, SR_ARCHIVE_FULL, prefix);
     int status = sr_target_list(job->target, prefix, each_full, &seen, &err);
     for (size_t i = 0; status == SR_OK && i < catalog->n_entry; i++) {
         const Strongroom__OffsiteEntry *entry = catalog->entry[i];
@@ -85,7 +85,7 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Offs
     sr_free(seen.types);
 }
 
-static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t place, uint64_t sequence,
+static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t prefix_id, uint64_t sequence,
                              int64_t revision)
 {
     static const enum sr_object_type types[] = {SR_OBJECT_MANIFEST, SR_OBJECT_ARCHIVE};
@@ -94,7 +94,7 @@ static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t pla
         struct sr_target_object object;
         struct sr_err err = {0};
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(place, SR_ARCHIVE_INCREMENTAL, sequence, revision, types[i], name);
+        sr_object_name(prefix_id, SR_ARCHIVE_INCREMENTAL, sequence, revision, types[i], name);
         missing = sr_target_head(job->target, name, &object, &err) == SR_NOT_FOUND &&
                   sr_target_probe(job->target, false, &err) == SR_OK;
     }
@@ -105,15 +105,15 @@ static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t pla
  * one is younger than any deletion. So check also the one that was the last at the look before, if
  * the newest state still needs it. */
 static void check_incrementals(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-                            const Strongroom__OffsiteChain *chain, uint64_t place)
+                            const Strongroom__OffsiteChain *chain, uint64_t prefix_id)
 {
     const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     bool is_needed = newest != NULL && job->looked_revision > newest->revision &&
                      job->looked_revision > chain->since_revision &&
                      job->looked_revision < chain->until_revision;
     if (chain->since_revision != chain->until_revision &&
-        (is_incremental_missing(job, place, chain->last_sequence, chain->until_revision) ||
-         (is_needed && is_incremental_missing(job, place, job->looked_sequence, job->looked_revision)))) {
+        (is_incremental_missing(job, prefix_id, chain->last_sequence, chain->until_revision) ||
+         (is_needed && is_incremental_missing(job, prefix_id, job->looked_sequence, job->looked_revision)))) {
         report_missing(job, 0, chain->until_revision, true);
     }
     job->looked_sequence = chain->last_sequence;
@@ -129,11 +129,11 @@ void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *
     if (chain == NULL || chain->last_sequence == 0 || now_ns - job->looked_ns < every_ns) {
         return;
     }
-    uint64_t place = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id);
+    uint64_t prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id);
     job->looked_ns = now_ns;
     if (job->kind == SR_ARCHIVE_FULL) {
-        check_full_backups(job, catalog, place);
+        check_full_backups(job, catalog, prefix_id);
     } else {
-        check_incrementals(job, catalog, chain, place);
+        check_incrementals(job, catalog, chain, prefix_id);
     }
 }

@@ -65,7 +65,7 @@ static void mark_missing(struct prune *prune)
                           .types = sr_calloc(prune->count + 1, sizeof(*there.types))};
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_prefix(prune->place, SR_ARCHIVE_FULL, prefix);
+    sr_object_prefix(prune->prefix_id, SR_ARCHIVE_FULL, prefix);
     int status = sr_target_list(prune->job->target, prefix, each_there, &there, &err);
     if (there.newest_ms > 0 && there.newest_ms < prune->now_ms) {
         prune->now_ms = there.newest_ms;
@@ -210,7 +210,7 @@ static void find_incrementals(struct prune *prune)
         sr_retention_incremental_bound(prune->job->context->config, prune->list, prune->count, prune->now_ms);
     /* Those at the revision of a full backup may have later entries of the audit log. */
     prune->incremental_until -= sr_store_audit_epoch(prune->job->context->store) > 0;
-    sr_object_prefix(prune->place, SR_ARCHIVE_INCREMENTAL, prefix);
+    sr_object_prefix(prune->prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
     (void)sr_target_list(prune->job->target, prefix, each_incremental, prune, &err);
 }
 
@@ -271,7 +271,7 @@ static void prune_all(struct prune *prune)
         return;
     }
     for (size_t i = 0; !prune->is_denied && i < prune->count; i++) {
-        struct sr_object_parts parts = {.cluster_id = prune->place,
+        struct sr_object_parts parts = {.cluster_id = prune->prefix_id,
                                         .kind = SR_ARCHIVE_FULL,
                                         .sequence = prune->list[i].sequence,
                                         .revision = prune->list[i].revision};
@@ -295,7 +295,7 @@ void sr_backup_job_prune(struct sr_backup_job *job)
     struct sr_time_range now = sr_checked_clock(context->env.wall_ms(context->env.arg));
     struct prune prune = {.job = job,
                           .catalog = catalog,
-                          .place = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
+                          .prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
                           .now_ms = now.earliest_ms};
     prune.list = sr_zalloc((catalog->n_entry + 1) * sizeof(*prune.list));
     prune_all(&prune);

@@ -14,7 +14,7 @@
 struct prune {
     struct sr_backup_job *job;
     const Strongroom__OffsiteRecord *catalog;
-    uint64_t place;  /* the cluster id in the names there */
+    uint64_t prefix_id;  /* the cluster id in the names there */
     uint64_t now_ms; /* see mark_missing() */
     bool is_denied; /* a lock or a permission stopped us; the rest is younger */
     struct sr_retained *list;

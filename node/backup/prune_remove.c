@@ -30,13 +30,13 @@ static bool remove_object(struct prune *prune, const char *name)
 static bool is_ours(const struct prune *prune, const struct sr_object_parts *parts)
 {
     const struct sr_backup_job *job = prune->job;
-    enum sr_owner owner = SR_OWNER_OTHERS;
+    enum sr_owner owner = SR_OWNER_FOREIGN;
     struct sr_err ignored = {0};
     int status =
-        sr_place_whose(job->target, parts, prune->catalog, job->config->name, &owner, &ignored);
+        sr_prefix_find_owner(job->target, parts, prune->catalog, job->config->name, &owner, &ignored);
     return status == SR_OK &&
-           (owner == SR_OWNER_US ||
-            (owner == SR_OWNER_NOBODY && sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
+           (owner == SR_OWNER_SELF ||
+            (owner == SR_OWNER_NONE && sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
 }
 
 void prune_remove_backup(struct prune *prune, const struct sr_object_parts *parts)
@@ -67,7 +67,7 @@ void prune_remove_listed(struct prune *prune, enum sr_archive_kind kind, sr_targ
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct batch *batch = sr_zalloc(sizeof(*batch));
     batch->prune = prune;
-    sr_object_prefix(prune->place, kind, prefix);
+    sr_object_prefix(prune->prefix_id, kind, prefix);
     do {
         batch->count = 0;
         (void)sr_target_list(prune->job->target, prefix, each, batch, &err);

@@ -106,12 +106,12 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__Offsite
     char name[SR_OBJECT_NAME_BYTES_MAX];
     uint8_t *data = NULL;
     size_t size = 0;
-    sr_test_result_name(job->place, entry->sequence, name);
+    sr_test_result_name(job->prefix_id, entry->sequence, name);
     int status = sr_target_get_bytes(job->target, name, RESULT_BYTES_MAX, &data, &size, &err);
     if (status != SR_OK) {
         return false;
     }
-    status = sr_test_result_open((struct sr_bytes){data, size}, job->place, tests->tester_keys,
+    status = sr_test_result_open((struct sr_bytes){data, size}, job->prefix_id, tests->tester_keys,
                            tests->tester_key_count, &result, &err);
     sr_free(data);
     if (status != SR_OK) {
@@ -155,7 +155,7 @@ void restore_test_import_all(struct restore_test_job *job, const Strongroom__Off
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct found found = {.prefix = prefix};
-    sr_test_result_name(job->place, 0, prefix);
+    sr_test_result_name(job->prefix_id, 0, prefix);
     *(strrchr(prefix, '/') + 1) = 0;
     if (sr_target_list(job->target, prefix, each_result, &found, &err) != SR_OK) {
         return; /* the backup jobs report what is wrong with the target */

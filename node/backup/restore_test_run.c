@@ -122,7 +122,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRe
     }
     struct sr_restore_test_options wanted = {
         .target = job->target,
-        .cluster_id = job->place,
+        .cluster_id = job->prefix_id,
         .target_name = job->config->name,
         .public_key = catalog->public_key.data,
         .sequence = entry->sequence,

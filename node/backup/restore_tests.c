@@ -119,7 +119,7 @@ static void look_for_results(struct restore_test_job *job, const Strongroom__Off
     if (newest == NULL || rank == SR_RANK_NONE) {
         return;
     }
-    job->place = sr_backup_prefix_id(catalog, job->config->name, tests->options.cluster_id);
+    job->prefix_id = sr_backup_prefix_id(catalog, job->config->name, tests->options.cluster_id);
     track_newest(job, newest);
     if (are_results_due(job, newest)) {
         job->results_ns = now_ns(tests);

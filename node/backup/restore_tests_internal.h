@@ -22,7 +22,7 @@ struct restore_test_job {
     const struct sr_config_target *config;
     struct sr_target *target;
     struct sr_target *subject_keys; /* NULL: they are at the target */
-    uint64_t place;                 /* the cluster id in the names there */
+    uint64_t prefix_id;                 /* the cluster id in the names there */
     struct sr_restore_test_metrics metrics;
     uint64_t seen_sequence; /* the newest snapshot, */
     uint64_t seen_ns;       /* and since when this node has known it */

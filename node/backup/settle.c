@@ -17,57 +17,57 @@ bool job_acts_at(const struct sr_backup_job *job, unsigned level)
     return env->level(env->arg) >= level;
 }
 
-static int propose_place(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
-                         uint64_t place, uint64_t after, struct sr_err *err)
+static int propose_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
+                         uint64_t prefix_id, uint64_t after, struct sr_err *err)
 {
     Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsitePlace wanted = STRONGROOM__OFFSITE_PLACE__INIT;
+    Strongroom__OffsitePlace request = STRONGROOM__OFFSITE_PLACE__INIT;
     change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE;
-    change.place = &wanted;
-    wanted.number = claim->number;
-    wanted.place = place;
-    wanted.after_sequence = after;
+    change.place = &request;
+    request.number = claim->number;
+    request.place = prefix_id;
+    request.after_sequence = after;
     enum sr_api_error error = job_propose(job, &change);
     return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
 /* Move the chain to a place of its own, under a random id that nobody else has. */
-static int move_away(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
-                     uint64_t taken, struct sr_err *err)
+static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
+                     uint64_t foreign_id, struct sr_err *err)
 {
-    uint64_t place = 0;
+    uint64_t prefix_id = 0;
     if (!job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
         return sr_err_set(err, SR_REJECTED,
                           "what another key has signed lies at %016" PRIx64 ", and not all members "
                           "know how to ship beside it: upgrade them",
-                          taken);
+                          foreign_id);
     }
-    sr_random_bytes(&place, sizeof(place));
-    place |= 1;
-    int status = propose_place(job, claim, place, 0, err);
+    sr_random_bytes(&prefix_id, sizeof(prefix_id));
+    prefix_id |= 1;
+    int status = propose_prefix(job, claim, prefix_id, 0, err);
     if (status == SR_OK) {
         sr_log(SR_LOG_WARN, "offsite",
                "another cluster has shipped there: this one ships beside it",
-               "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, taken, place);
+               "target=%s theirs=%016" PRIx64 " ours=%016" PRIx64, job->config->name, foreign_id, prefix_id);
     }
     return status;
 }
 
-int job_settle(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
+int job_select_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
                const Strongroom__OffsiteClaim *claim, struct sr_err *err)
 {
     const char *name = job->config->name;
     const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, job->kind);
-    uint64_t place = sr_backup_prefix_id(catalog, name, job->context->cluster_id);
-    struct sr_place_found found = {0};
+    uint64_t prefix_id = sr_backup_prefix_id(catalog, name, job->context->cluster_id);
+    struct sr_prefix_contents found = {0};
     if (chain == NULL || chain->last_sequence != 0 || chain->place != 0) {
         return SR_OK;
     }
-    int status = sr_place_look(job->target, place, job->kind, catalog, &found, err);
+    int status = sr_prefix_scan(job->target, prefix_id, job->kind, catalog, &found, err);
     if (status == SR_OK && found.others) {
-        status = move_away(job, claim, place, err);
+        status = choose_new_prefix(job, claim, prefix_id, err);
     } else if (status == SR_OK && job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
-        status = propose_place(job, claim, place, found.highest, err);
+        status = propose_prefix(job, claim, prefix_id, found.highest, err);
     }
     return status;
 }

@@ -49,7 +49,7 @@ static int begin_round(struct round *round, struct sr_err *err)
                             (sr_get_u32(key) ^ sr_get_u32(round->secret->wrapping_key_id));
     sr_secret_wipe(key, sizeof(key));
     sr_subject_keys_name(&round->wanted);
-    status = round->keeper->probed ? SR_OK : sr_target_probe(round->place, false, err);
+    status = round->keeper->probed ? SR_OK : sr_target_probe(round->key_target, false, err);
     round->keeper->probed = status == SR_OK;
     return status;
 }
@@ -63,10 +63,10 @@ static int read_back(struct round *round, const struct sr_subject_keys_name *nam
     struct sr_target_object object;
     struct sr_buf keys = {0};
     int status =
-        sr_subject_keys_get(round->place, name->text, round->fingerprint,
+        sr_subject_keys_get(round->key_target, name->text, round->fingerprint,
                             name->key_tag == round->wanted.key_tag ? &keyring : NULL, &keys, err);
     sr_buf_wipe(&keys);
-    status = status == SR_OK ? sr_target_head(round->place, name->text, &object, err) : status;
+    status = status == SR_OK ? sr_target_head(round->key_target, name->text, &object, err) : status;
     if (status == SR_OK) {
         round->keeper->there = *name;
         round->keeper->is_locked = object.retain_until_ms != 0;
@@ -125,7 +125,7 @@ static int put_wanted(struct round *round, struct sr_err *err)
         /* An object of this name has the same keys. */
         const struct sr_target_put_options options = {.replace = true,
                                                       .single_request_bytes = file.size};
-        status = sr_target_put_bytes(round->place, round->wanted.text, file.data, file.size,
+        status = sr_target_put_bytes(round->key_target, round->wanted.text, file.data, file.size,
                                      &options, err);
         status =
             status == SR_NOT_FOUND ? overtaken(round, err) : status; /* another one has tidied */
@@ -160,7 +160,7 @@ static void report(const struct round *round, struct sr_err problem)
             &problem, SR_REJECTED,
             "%s locks the subjects' keys by its default retention, so that they cannot be "
             "destroyed: remove that rule, or name another place in subject_keys_url",
-            sr_target_title(round->place));
+            sr_target_title(round->key_target));
     }
     for (char *at = problem.text; *at != 0; at++) {
         *at = (char)(*at < ' ' || *at > '~' ? '?' : *at); /* it may quote the server */
@@ -207,7 +207,7 @@ int sr_key_keeper_ensure(struct sr_key_keeper *keeper, bool thorough, struct sr_
     struct sr_store *store = keeper->context->store;
     for (int tries = 1;; tries++) {
         struct round round = {.keeper = keeper,
-                              .place = keeper->apart != NULL ? keeper->apart : keeper->target,
+                              .key_target = keeper->apart != NULL ? keeper->apart : keeper->target,
                               .is_last = tries == ROUNDS_MAX,
                               .thorough = thorough};
         sr_subjects_lend(sr_store_subjects(store));

@@ -9,7 +9,7 @@
 
 struct round {
     struct sr_key_keeper *keeper;
-    struct sr_target *place;
+    struct sr_target *key_target;
     bool thorough;
     bool is_overtaken;
     bool is_last;

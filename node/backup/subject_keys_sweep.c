@@ -70,7 +70,7 @@ static int check_history(struct round *round, uint64_t index, struct sr_err *err
     if (status == SR_OK && !has_reached(round, index, revision)) {
         round->is_held = true;
         sr_subject_keys_name(&hold);
-        status = sr_target_put_bytes(round->place, hold.text, text, strlen(text),
+        status = sr_target_put_bytes(round->key_target, hold.text, text, strlen(text),
                                      &(struct sr_target_put_options){.replace = true}, err);
     }
     keeper->has_looked |= status == SR_OK;
@@ -93,7 +93,7 @@ static int check_list(struct round *round, struct sr_err *err)
 
 int round_list(struct round *round, struct sr_err *err)
 {
-    int status = sr_subject_keys_list(round->place, round->wanted.lineage, &round->list, err);
+    int status = sr_subject_keys_list(round->key_target, round->wanted.lineage, &round->list, err);
     return status == SR_OK ? check_list(round, err) : status;
 }
 
@@ -143,14 +143,14 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
 static int list_versions(struct round *round, struct sr_target *target, struct sr_err *err)
 {
     int status = sr_subject_keys_list_versions(target, round->wanted.lineage, &round->list, err);
-    if (status == SR_OK && target == round->place && round->list.count == 0) {
+    if (status == SR_OK && target == round->key_target && round->list.count == 0) {
         status = sr_err_set(err, SR_FORMAT, "%s omits the current keys from its list of versions",
                             sr_target_title(target));
     }
     if (status != SR_OK) {
         return sr_err_prefix(err, "cannot verify that the old keys are gone");
     }
-    return target == round->place ? check_list(round, err) : SR_OK;
+    return target == round->key_target ? check_list(round, err) : SR_OK;
 }
 
 /* Remove unfinished uploads and all versions of older objects, until a listing shows none. */
@@ -184,9 +184,9 @@ void round_sweep(struct round *round, struct sr_err *problem)
     struct sr_key_keeper *keeper = round->keeper;
     bool settles =
         round->holders.on_members > sr_erasure_target(round->erasure_state, keeper->config->name)->settled;
-    remove_older(round, round->place, problem); /* even if versions cannot be listed */
+    remove_older(round, round->key_target, problem); /* even if versions cannot be listed */
     if (settles) {
-        purge(round, round->place, problem);
+        purge(round, round->key_target, problem);
     }
     /* The keys may have been stored beside the backups before. */
     if (keeper->apart != NULL && settles) {
@@ -199,6 +199,6 @@ void round_sweep(struct round *round, struct sr_err *problem)
         (void)sr_err_set(problem, SR_EXISTS,
                          "the cluster was set back or cloned: %s has keys that it does not know, "
                          "so it removes none",
-                         sr_target_title(round->place));
+                         sr_target_title(round->key_target));
     }
 }

@@ -43,10 +43,10 @@ void sr_initial_members_to_options(const struct sr_config *config,
                                                   .zone = sorted[i]->zone,
                                                   .peer_address = sorted[i]->peer_address};
     }
-    ret->place_count = config->peer.places_count;
-    for (size_t i = 0; i < ret->place_count; i++) {
-        const struct sr_config_place *place = &config->peer.places[i];
-        ret->places[i] = (struct sr_consensus_place){place->name, place->peer_address};
+    ret->override_count = config->peer.places_count;
+    for (size_t i = 0; i < ret->override_count; i++) {
+        const struct sr_config_address_override *override = &config->peer.places[i];
+        ret->overrides[i] = (struct sr_consensus_address_override){override->name, override->peer_address};
     }
 }
 

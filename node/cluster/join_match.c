@@ -11,36 +11,36 @@
 #include "proto/member.h"
 #include "storage/state/cluster.h"
 
-static bool has_hash(const Strongroom__MemberRecord *place, const uint8_t hash[SR_TOKEN_HASH_BYTES])
+static bool has_hash(const Strongroom__MemberRecord *slot, const uint8_t hash[SR_TOKEN_HASH_BYTES])
 {
-    return place->token_hash.len == SR_TOKEN_HASH_BYTES &&
-           memcmp(place->token_hash.data, hash, SR_TOKEN_HASH_BYTES) == 0;
+    return slot->token_hash.len == SR_TOKEN_HASH_BYTES &&
+           memcmp(slot->token_hash.data, hash, SR_TOKEN_HASH_BYTES) == 0;
 }
 
 /* Whether the asker has taken this place before. The answer to that was lost. */
-static bool is_own(const Strongroom__MemberRecord *place, const struct sr_join_client *client)
+static bool is_own(const Strongroom__MemberRecord *slot, const struct sr_join_client *client)
 {
-    return place->feature_level > 0 && has_hash(place, client->claim);
+    return slot->feature_level > 0 && has_hash(slot, client->claim);
 }
 
-static bool fits_token(const Strongroom__MemberRecord *place,
+static bool fits_token(const Strongroom__MemberRecord *slot,
                        const Strongroom__JoinRequest *request)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     sr_token_hash((const char *)request->token.data, request->token.len, hash);
-    return place->feature_level == 0 && has_hash(place, hash);
+    return slot->feature_level == 0 && has_hash(slot, hash);
 }
 
 /* With a token: the place that it opens, or has opened before. Without: the place with that
  * address. */
-static size_t find_place(const Strongroom__ClusterRecord *record,
+static size_t find_slot(const Strongroom__ClusterRecord *record,
                          const Strongroom__JoinRequest *request, const struct sr_join_client *client)
 {
     for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberRecord *place = record->members[i];
+        const Strongroom__MemberRecord *slot = record->members[i];
         bool fits = request->token.len > 0
-                        ? fits_token(place, request) || is_own(place, client)
-                        : strcmp(place->peer_address, request->peer_address) == 0;
+                        ? fits_token(slot, request) || is_own(slot, client)
+                        : strcmp(slot->peer_address, request->peer_address) == 0;
         if (fits) {
             return i;
         }
@@ -48,28 +48,28 @@ static size_t find_place(const Strongroom__ClusterRecord *record,
     return record->n_members;
 }
 
-static int check_place(const Strongroom__MemberRecord *place,
+static int check_slot(const Strongroom__MemberRecord *slot,
                        const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                        struct sr_err *err)
 {
-    if (place->feature_level > 0 && !is_own(place, client)) {
+    if (slot->feature_level > 0 && !is_own(slot, client)) {
         return sr_err_set(err, SR_REJECTED,
                           "the place is taken already: if its node has lost its data, remove the "
                           "member and add it anew");
     }
-    if (place->feature_level == 0 && place->token_hash.len > 0 && request->token.len == 0) {
+    if (slot->feature_level == 0 && slot->token_hash.len > 0 && request->token.len == 0) {
         return sr_err_set(err, SR_REJECTED,
                           "the place needs the token that \"member add\" has told");
     }
-    if (place->name[0] != '\0' && strcmp(place->name, request->name) != 0) {
-        return sr_err_set(err, SR_REJECTED, "the place is that of \"%.63s\"", place->name);
+    if (slot->name[0] != '\0' && strcmp(slot->name, request->name) != 0) {
+        return sr_err_set(err, SR_REJECTED, "the place is that of \"%.63s\"", slot->name);
     }
-    if (place->zone[0] != '\0' && strcmp(place->zone, request->zone) != 0) {
-        return sr_err_set(err, SR_REJECTED, "the place is in zone \"%.63s\"", place->zone);
+    if (slot->zone[0] != '\0' && strcmp(slot->zone, request->zone) != 0) {
+        return sr_err_set(err, SR_REJECTED, "the place is in zone \"%.63s\"", slot->zone);
     }
-    if (strcmp(place->peer_address, request->peer_address) != 0) {
+    if (strcmp(slot->peer_address, request->peer_address) != 0) {
         return sr_err_set(err, SR_REJECTED, "the place is that of the address %.200s",
-                          place->peer_address);
+                          slot->peer_address);
     }
     return SR_OK;
 }
@@ -94,7 +94,7 @@ size_t sr_join_match(const Strongroom__ClusterRecord *record,
                    request->feature_level, level);
         return record->n_members;
     }
-    size_t at = find_place(record, request, client);
+    size_t at = find_slot(record, request, client);
     if (at == record->n_members) {
         sr_err_set(err, SR_REJECTED,
                    request->token.len > 0 ? "no place waits for this token"
@@ -102,5 +102,5 @@ size_t sr_join_match(const Strongroom__ClusterRecord *record,
                    request->peer_address);
         return record->n_members;
     }
-    return check_place(record->members[at], request, client, err) == SR_OK ? at : record->n_members;
+    return check_slot(record->members[at], request, client, err) == SR_OK ? at : record->n_members;
 }

@@ -196,15 +196,15 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     strongroom__cluster_record__free_unpacked(record, NULL);
 }
 
-static enum sr_api_error claim_place(struct request *request, uint64_t epoch,
-                                     const Strongroom__MemberRecord *place)
+static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
+                                     const Strongroom__MemberRecord *slot)
 {
     const Strongroom__JoinRequest *message = request->message;
     Strongroom__MemberRecord own = STRONGROOM__MEMBER_RECORD__INIT;
-    own.id = place->id;
+    own.id = slot->id;
     own.name = message->name;
     own.zone = message->zone;
-    own.peer_address = place->peer_address;
+    own.peer_address = slot->peer_address;
     own.client_urls = message->client_urls;
     own.n_client_urls = message->n_client_urls;
     own.feature_level = message->feature_level;
@@ -238,7 +238,7 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
         reject_request(request->server, request->bulk, name, false, err.text);
     } else {
         *ret_member = record->members[at]->id;
-        error = claim_place(request, record->epoch, record->members[at]);
+        error = claim_slot(request, record->epoch, record->members[at]);
     }
     strongroom__cluster_record__free_unpacked(record, NULL);
     return error;

@@ -39,7 +39,7 @@ static bool is_candidate(const struct sr_zone_member *member)
     return member->voter && member->healthy;
 }
 
-static size_t place_of(const struct sr_preference *preference, uint64_t id)
+static size_t index_of(const struct sr_preference *preference, uint64_t id)
 {
     size_t at = 0;
     while (at < preference->seen_count && preference->seen[at].id != id) {
@@ -72,7 +72,7 @@ static void watch(struct sr_preference *preference, uint64_t now_ms,
     }
     preference->seen_count = kept;
     for (size_t i = 0; i < count && i < SR_MEMBERS_MAX; i++) {
-        size_t at = place_of(preference, members[i].id);
+        size_t at = index_of(preference, members[i].id);
         if (at == preference->seen_count) {
             memset(&preference->seen[at], 0, sizeof(preference->seen[at]));
             preference->seen[at].id = members[i].id;
@@ -90,7 +90,7 @@ static void watch(struct sr_preference *preference, uint64_t now_ms,
 
 static bool is_steady(const struct sr_preference *preference, uint64_t now_ms, uint64_t id)
 {
-    size_t at = place_of(preference, id);
+    size_t at = index_of(preference, id);
     uint64_t needed_ms = HEALTHY_MS_MIN;
     for (unsigned i = 0; i < preference->seen[at].transfers && needed_ms < HEALTHY_MS_MAX; i++) {
         needed_ms *= 2;
@@ -134,7 +134,7 @@ uint64_t sr_preference_tick(struct sr_preference *preference, uint64_t now_ms, u
     }
     uint64_t chosen = choose(preference, now_ms, rank_of(preference, own->zone), members, count);
     if (chosen != 0) {
-        size_t at = place_of(preference, chosen);
+        size_t at = index_of(preference, chosen);
         preference->seen[at].transfers++;
         preference->seen[at].healthy_since_ms = now_ms; /* it earns the next one anew */
     }

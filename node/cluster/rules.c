@@ -148,7 +148,7 @@ static int promise(const struct cluster *cluster, const char *zone)
 }
 
 /* The zone where one more voter helps most. If several are equal, the question's own. */
-static const char *best_place(const struct question *question, struct cluster cluster)
+static const char *best_zone(const struct question *question, struct cluster cluster)
 {
     const char *best = question->target.zone;
     drop(&cluster, question->target.id);
@@ -164,10 +164,10 @@ static const char *best_place(const struct question *question, struct cluster cl
 /* A new voter may go where it helps less, as long as the minimum stays within reach. */
 static bool growth_keeps_zones(const struct question *question, struct cluster cluster)
 {
-    const char *place = best_place(question, cluster);
+    const char *zone = best_zone(question, cluster);
     drop(&cluster, question->target.id);
     int promised = promise(&cluster, question->target.zone);
-    return promised >= question->zones_min || promised >= promise(&cluster, place);
+    return promised >= question->zones_min || promised >= promise(&cluster, zone);
 }
 
 static bool is_pause(enum sr_rule_action action)
@@ -265,7 +265,7 @@ static void advise(const struct question *question, char *out, size_t size)
     if (list_unhealthy(question, names, sizeof(names)) && is_safe_with_all_healthy(question)) {
         (void)snprintf(out, size, "bring %s back first", names);
     } else if (is_growth(question->action)) {
-        (void)snprintf(out, size, "put it in zone %s", best_place(question, question->before));
+        (void)snprintf(out, size, "put it in zone %s", best_zone(question, question->before));
     } else if ((zone = zone_that_helps(question)) == NULL) {
         (void)snprintf(out, size, "add voters in other zones first");
     } else if (zone[0] == 0) {

@@ -95,7 +95,7 @@ struct sr_config {
         unsigned rollback_timeout_ms; /* default 10000; 0: never */
         unsigned commit_delay_ms;     /* default 1 */
         unsigned tick_ms;             /* default 50 */
-        struct sr_config_place {
+        struct sr_config_address_override {
             char *name;
             char *peer_address;
         } * places; /* addresses that count more than those in the cluster's record */

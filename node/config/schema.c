@@ -116,13 +116,13 @@ static const cyaml_schema_field_t client_fields[] = {
     CYAML_FIELD_END};
 
 static const cyaml_schema_field_t place_fields[] = {
-    CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config_place, name, 1, TEXT_MAX),
-    CYAML_FIELD_STRING_PTR("peer_address", REQUIRED, struct sr_config_place, peer_address, 1,
+    CYAML_FIELD_STRING_PTR("name", REQUIRED, struct sr_config_address_override, name, 1, TEXT_MAX),
+    CYAML_FIELD_STRING_PTR("peer_address", REQUIRED, struct sr_config_address_override, peer_address, 1,
                            TEXT_MAX),
     CYAML_FIELD_END};
 
 static const cyaml_schema_value_t place_value = {
-    CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, struct sr_config_place, place_fields)};
+    CYAML_VALUE_MAPPING(CYAML_FLAG_DEFAULT, struct sr_config_address_override, place_fields)};
 
 static const cyaml_schema_field_t peer_fields[] = {
     CYAML_FIELD_STRING_PTR("listen", REQUIRED, PEER, listen, 1, TEXT_MAX),

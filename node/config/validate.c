@@ -219,18 +219,18 @@ static int check_cluster(const struct sr_config_source *source, const struct sr_
     return config->cluster.join == NULL ? SR_OK : check_join(source, config, err);
 }
 
-static int check_places(const struct sr_config_source *source, const struct sr_config *config,
+static int check_address_overrides(const struct sr_config_source *source, const struct sr_config *config,
                         struct sr_err *err)
 {
     for (unsigned i = 0; i < config->peer.places_count; i++) {
-        const struct sr_config_place *place = &config->peer.places[i];
+        const struct sr_config_address_override *entry = &config->peer.places[i];
         char path[SR_CONFIG_PATH_MAX];
         snprintf(path, sizeof(path), "peer.places[%u].name", i);
-        if (check_name(source, path, place->name, err) != SR_OK) {
+        if (check_name(source, path, entry->name, err) != SR_OK) {
             return SR_INVALID;
         }
         snprintf(path, sizeof(path), "peer.places[%u].peer_address", i);
-        if (check_address(source, path, place->peer_address, err) != SR_OK) {
+        if (check_address(source, path, entry->peer_address, err) != SR_OK) {
             return SR_INVALID;
         }
     }
@@ -300,7 +300,7 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
     if (check_name(source, "name", config->name, err) ||
         check_path(source, "data_dir", config->data_dir, err) || check_master_key(source, config, err) ||
         check_cluster(source, config, err) || check_ports(source, config, err) ||
-        check_places(source, config, err) || sr_config_validate_erasure(source, config, err)) {
+        check_address_overrides(source, config, err) || sr_config_validate_erasure(source, config, err)) {
         return SR_INVALID;
     }
     if (config->offsite != NULL &&

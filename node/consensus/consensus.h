@@ -34,7 +34,7 @@ struct sr_consensus_member {
 };
 
 /* The address of a member, as an operator has set it by hand. */
-struct sr_consensus_place {
+struct sr_consensus_address_override {
     const char *name;
     const char *address;
 };
@@ -44,8 +44,8 @@ struct sr_consensus_options {
     uint64_t self;
     const struct sr_consensus_member *members; /* the initial cluster, sorted by id; copied */
     size_t member_count;
-    struct sr_consensus_place places[SR_MEMBERS_MAX]; /* they win over any record */
-    size_t place_count;
+    struct sr_consensus_address_override overrides[SR_MEMBERS_MAX]; /* they win over any record */
+    size_t override_count;
     bool joins; /* this node came later than the cluster: its log begins with the leader's */
     const char *peer_listen;
     const struct sr_tls_files *peer_tls;

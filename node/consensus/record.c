@@ -96,9 +96,9 @@ static size_t sort_removed(struct sr_consensus *consensus)
 static const char *address_of(const struct sr_consensus *consensus,
                               const struct sr_consensus_link *link)
 {
-    for (size_t i = 0; i < consensus->options.place_count; i++) {
-        if (strcmp(consensus->options.places[i].name, link->name) == 0) {
-            return consensus->options.places[i].address;
+    for (size_t i = 0; i < consensus->options.override_count; i++) {
+        if (strcmp(consensus->options.overrides[i].name, link->name) == 0) {
+            return consensus->options.overrides[i].address;
         }
     }
     return link->address;

@@ -99,21 +99,21 @@ static struct sr_audit_origin origin_of(const struct sr_config *config)
 }
 
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_place *place, const Strongroom__ClusterRecord *before,
+                    const struct sr_destination *dest, const Strongroom__ClusterRecord *before,
                     struct sr_err *err)
 {
     *create = (struct sr_create){.config = config,
-                                 .place = place,
+                                 .dest = dest,
                                  .cluster_id = draw_id(),
                                  .member_id = draw_id(),
                                  .origin = origin_of(config),
                                  .dir = {.lock_fd = -1}};
     char *data_dir = config->data_dir;
-    if (snprintf(create->path, sizeof(create->path), "%s/new", place->work) >=
+    if (snprintf(create->path, sizeof(create->path), "%s/new", dest->work) >=
         (int)sizeof(create->path)) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }
-    int status = sr_place_check(place, err);
+    int status = sr_destination_check(dest, err);
     if (status != SR_OK) {
         return status;
     }
@@ -191,7 +191,7 @@ int sr_create_end(struct sr_create *create, struct sr_store_point *ret_point, st
     sr_datadir_close(&create->dir);
     sr_buf_close(&point.configuration);
     *ret_point = point;
-    return status == SR_OK ? sr_place_take(create->place, create->path, err) : status;
+    return status == SR_OK ? sr_destination_install(create->dest, create->path, err) : status;
 }
 
 void sr_create_close(struct sr_create *create)

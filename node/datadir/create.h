@@ -24,7 +24,7 @@
 
 struct sr_create {
     struct sr_config *config;
-    const struct sr_place *place;  /* its final place */
+    const struct sr_destination *dest;  /* its final place */
     char path[PATH_MAX];           /* the work directory where it is made */
     uint64_t cluster_id;           /* drawn */
     uint64_t member_id;            /* likewise */
@@ -35,10 +35,10 @@ struct sr_create {
 };
 
 /* Begin in place->work/new, which must not exist. @before is the record of the old cluster; NULL:
- * it is not known. The ids and members of @config are replaced. @place must outlive @create. Close
+ * it is not known. The ids and members of @config are replaced. @dest must outlive @create. Close
  * @create in any case, also after an error. */
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_place *place, const Strongroom__ClusterRecord *before,
+                    const struct sr_destination *dest, const Strongroom__ClusterRecord *before,
                     struct sr_err *err);
 /* The options for the writer of the state. */
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);

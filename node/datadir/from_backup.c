@@ -85,10 +85,10 @@ static void describe_origin(const struct sr_restore *restore, struct sr_audit_or
 static int clear(const struct sr_restore *restore, struct sr_err *err)
 {
     char path[PATH_MAX];
-    int size = snprintf(path, sizeof(path), "%s/new", restore->place->work);
+    int size = snprintf(path, sizeof(path), "%s/new", restore->dest->work);
     return size < (int)sizeof(path)
                ? sr_copy_remove(path, err)
-               : sr_err_set(err, SR_INVALID, "%s: too long a path", restore->place->work);
+               : sr_err_set(err, SR_INVALID, "%s: too long a path", restore->dest->work);
 }
 
 int sr_restore_make(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)
@@ -98,7 +98,7 @@ int sr_restore_make(struct sr_restore *restore, struct sr_restored *ret, struct 
     struct sr_store_point point = {0};
     int status = clear(restore, err);
     if (status == SR_OK) {
-        status = sr_create_begin(&create, restore->config, restore->place, NULL, err);
+        status = sr_create_begin(&create, restore->config, restore->dest, NULL, err);
     }
     if (status == SR_OK) {
         describe_origin(restore, &create.origin);

@@ -27,7 +27,7 @@ struct sr_restore {
     struct sr_fetch *fetch;    /* as sr_fetch_all takes it */
     const struct sr_archive_keyring *keys;
     struct sr_subject_source subjects;
-    const struct sr_place *place; /* of data_dir */
+    const struct sr_destination *dest; /* of data_dir */
     int64_t bump;                 /* added to the revision; 0: nothing */
     /* For sr_fetch_all.progress and sr_stage.progress. */
     void (*fetched)(void *arg, size_t whole, uint64_t bytes);

@@ -6,14 +6,14 @@
 
 #include "node/datadir/create.h"
 
-int sr_from_etcd_make(struct sr_config *config, const struct sr_place *place, int fd,
+int sr_from_etcd_make(struct sr_config *config, const struct sr_destination *dest, int fd,
                       bool without_digest, int64_t bump, struct sr_from_etcd *ret,
                       struct sr_err *err)
 {
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_from_etcd made = {0};
     struct sr_store_point point = {0};
-    int status = sr_create_begin(&create, config, place, NULL, err);
+    int status = sr_create_begin(&create, config, dest, NULL, err);
     create.origin.operation = "import";
     if (status == SR_OK) {
         struct sr_import import = {

@@ -46,14 +46,14 @@ static int make_state(const struct sr_create *create, const struct sr_survivor *
 }
 
 int sr_recover_make(struct sr_config *config, struct sr_survivor *survivor,
-                    const struct sr_place *place, struct sr_recovered *ret, struct sr_err *err)
+                    const struct sr_destination *dest, struct sr_recovered *ret, struct sr_err *err)
 {
     Strongroom__ClusterRecord *before = NULL;
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_store_point point = {0};
     int status = sr_store_cluster(survivor->store, &before, err);
     if (status == SR_OK) {
-        status = sr_create_begin(&create, config, place, before, err);
+        status = sr_create_begin(&create, config, dest, before, err);
     }
     if (status == SR_OK) {
         status = make_state(&create, survivor, err);

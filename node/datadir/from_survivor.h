@@ -28,10 +28,10 @@ struct sr_recovered {
 };
 
 /* Make the data directory of @config, which must be missing or empty. It is made from @survivor,
- * whose log has been applied. @place is that of the new directory, and place->work exists. The ids
+ * whose log has been applied. @dest is that of the new directory, and place->work exists. The ids
  * of
  * @config are replaced. SR_EXISTS, and errors of the storage. */
 int sr_recover_make(struct sr_config *config, struct sr_survivor *survivor,
-                    const struct sr_place *place, struct sr_recovered *ret, struct sr_err *err);
+                    const struct sr_destination *dest, struct sr_recovered *ret, struct sr_err *err);
 
 #endif

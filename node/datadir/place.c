@@ -97,21 +97,21 @@ static bool is_parent_closed(const char *path)
            access(parent, W_OK) != 0;
 }
 
-static void find_owner(struct sr_place *place, const char *master_key_file)
+static void find_owner(struct sr_destination *dest, const char *master_key_file)
 {
     struct stat info;
-    bool is_there = stat(place->path, &info) == 0;
-    place->owner = geteuid();
-    place->group = getegid();
-    place->mode = is_there ? info.st_mode & 07777 : 0700;
+    bool is_there = stat(dest->path, &info) == 0;
+    dest->owner = geteuid();
+    dest->group = getegid();
+    dest->mode = is_there ? info.st_mode & 07777 : 0700;
     if (is_there || (master_key_file != NULL && stat(master_key_file, &info) == 0)) {
-        place->owner = info.st_uid;
-        place->group = info.st_gid;
+        dest->owner = info.st_uid;
+        dest->group = info.st_gid;
     }
 }
 
-int sr_place_find(const char *data_dir, const char *master_key_file, const char *doing,
-                  struct sr_place *ret, struct sr_err *err)
+int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *doing,
+                  struct sr_destination *ret, struct sr_err *err)
 {
     if (snprintf(ret->path, sizeof(ret->path), "%s", data_dir) >= (int)sizeof(ret->path)) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
@@ -131,17 +131,17 @@ int sr_place_find(const char *data_dir, const char *master_key_file, const char 
 
 /* ---- What is there ---- */
 
-static bool is_own(const struct sr_place *place, const char *name)
+static bool is_own(const struct sr_destination *dest, const char *name)
 {
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 ||
-           (place->is_mount &&
+           (dest->is_mount &&
             (strcmp(name, "lost+found") == 0 || strncmp(name, BEFORE, strlen(BEFORE)) == 0 ||
-             strcmp(name, strrchr(place->work, '/') + 1) == 0));
+             strcmp(name, strrchr(dest->work, '/') + 1) == 0));
 }
 
 /* Call @call for each entry of @dir, except those of the file system and our own. */
-static int each(const struct sr_place *place, const char *dir,
-                int (*call)(const struct sr_place *place, const char *dir, const char *name,
+static int each(const struct sr_destination *dest, const char *dir,
+                int (*call)(const struct sr_destination *dest, const char *dir, const char *name,
                             void *arg, struct sr_err *err),
                 void *arg, struct sr_err *err)
 {
@@ -153,7 +153,7 @@ static int each(const struct sr_place *place, const char *dir,
     errno = 0;
     for (const struct dirent *entry = readdir(stream); entry != NULL && status == SR_OK;
          entry = readdir(stream)) {
-        status = is_own(place, entry->d_name) ? SR_OK : call(place, dir, entry->d_name, arg, err);
+        status = is_own(dest, entry->d_name) ? SR_OK : call(dest, dir, entry->d_name, arg, err);
         errno = 0;
     }
     int failed = errno;
@@ -162,19 +162,19 @@ static int each(const struct sr_place *place, const char *dir,
                                           : status;
 }
 
-static int reject_entry(const struct sr_place *place, const char *dir, const char *name, void *arg,
+static int reject_entry(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
                        struct sr_err *err)
 {
     (void)arg;
     (void)dir;
     return sr_err_set(err, SR_EXISTS,
-                      "data_dir %s is not empty: it has %s, and a new place is needed", place->path,
+                      "data_dir %s is not empty: it has %s, and a new place is needed", dest->path,
                       name);
 }
 
-int sr_place_check(const struct sr_place *place, struct sr_err *err)
+int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
 {
-    return each(place, place->path, reject_entry, NULL, err);
+    return each(dest, dest->path, reject_entry, NULL, err);
 }
 
 /* ---- Whose it is ---- */
@@ -186,9 +186,9 @@ static bool is_ours(const struct stat *info)
     return S_ISDIR(info->st_mode) || (S_ISREG(info->st_mode) && info->st_nlink == 1);
 }
 
-static int give_below(int dir_fd, const struct sr_place *place, unsigned depth);
+static int give_below(int dir_fd, const struct sr_destination *dest, unsigned depth);
 
-static int give_one(int dir_fd, const char *name, const struct sr_place *place, unsigned depth)
+static int give_one(int dir_fd, const char *name, const struct sr_destination *dest, unsigned depth)
 {
     struct stat info;
     int failed = 0;
@@ -199,16 +199,16 @@ static int give_one(int dir_fd, const char *name, const struct sr_place *place, 
     if (fstat(fd, &info) != 0 || !is_ours(&info)) {
         failed = EPERM;
     } else if (S_ISDIR(info.st_mode)) {
-        failed = depth < DEPTH_MAX ? give_below(fd, place, depth + 1) : ELOOP;
+        failed = depth < DEPTH_MAX ? give_below(fd, dest, depth + 1) : ELOOP;
     }
-    if (failed == 0 && fchown(fd, place->owner, place->group) != 0) {
+    if (failed == 0 && fchown(fd, dest->owner, dest->group) != 0) {
         failed = errno;
     }
     close(fd);
     return failed;
 }
 
-static int give_below(int dir_fd, const struct sr_place *place, unsigned depth)
+static int give_below(int dir_fd, const struct sr_destination *dest, unsigned depth)
 {
     int failed = 0;
     int fd = dup(dir_fd);
@@ -219,30 +219,30 @@ static int give_below(int dir_fd, const struct sr_place *place, unsigned depth)
     for (const struct dirent *entry = readdir(stream); entry != NULL && failed == 0;
          entry = readdir(stream)) {
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {
-            failed = give_one(dir_fd, entry->d_name, place, depth);
+            failed = give_one(dir_fd, entry->d_name, dest, depth);
         }
     }
     closedir(stream);
     return failed;
 }
 
-int sr_place_give(const struct sr_place *place, const char *path, struct sr_err *err)
+int sr_destination_chown(const struct sr_destination *dest, const char *path, struct sr_err *err)
 {
-    int failed = geteuid() == 0 ? give_one(AT_FDCWD, path, place, 0) : 0;
+    int failed = geteuid() == 0 ? give_one(AT_FDCWD, path, dest, 0) : 0;
     return failed == 0
                ? SR_OK
-               : sr_err_errno(err, SR_IO, failed, "give %s to user %ld", path, (long)place->owner);
+               : sr_err_errno(err, SR_IO, failed, "give %s to user %ld", path, (long)dest->owner);
 }
 
 /* ---- Moving ---- */
 
 /* @arg: the directory to move it to. */
-static int move_one(const struct sr_place *place, const char *dir, const char *name, void *arg,
+static int move_one(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
                     struct sr_err *err)
 {
     char from[PATH_MAX];
     char to[PATH_MAX];
-    (void)place;
+    (void)dest;
     int status = join_path(from, dir, name, err);
     if (status == SR_OK) {
         status = join_path(to, arg, name, err);
@@ -252,46 +252,46 @@ static int move_one(const struct sr_place *place, const char *dir, const char *n
                : status;
 }
 
-static int move_but_format(const struct sr_place *place, const char *dir, const char *name,
+static int move_but_format(const struct sr_destination *dest, const char *dir, const char *name,
                            void *arg, struct sr_err *err)
 {
-    return strcmp(name, "format") == 0 ? SR_OK : move_one(place, dir, name, arg, err);
+    return strcmp(name, "format") == 0 ? SR_OK : move_one(dest, dir, name, arg, err);
 }
 
 /* Move the format file last: without it, this is no data directory. */
-static int fill(const struct sr_place *place, const char *from, struct sr_err *err)
+static int fill(const struct sr_destination *dest, const char *from, struct sr_err *err)
 {
     char to[PATH_MAX];
-    memcpy(to, place->path, sizeof(to));
-    int status = each(place, from, move_but_format, to, err);
+    memcpy(to, dest->path, sizeof(to));
+    int status = each(dest, from, move_but_format, to, err);
     if (status == SR_OK) {
         status = sr_file_sync_dir(to, err);
     }
     if (status == SR_OK) {
-        status = move_one(place, from, "format", to, err);
+        status = move_one(dest, from, "format", to, err);
     }
     return status == SR_OK ? sr_file_sync_dir(to, err) : status;
 }
 
-int sr_place_take(const struct sr_place *place, const char *from, struct sr_err *err)
+int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err)
 {
-    int status = sr_place_check(place, err);
+    int status = sr_destination_check(dest, err);
     if (status == SR_OK) {
-        status = sr_place_give(place, from, err);
+        status = sr_destination_chown(dest, from, err);
     }
-    if (status != SR_OK || place->is_mount) {
-        return status == SR_OK ? fill(place, from, err) : status;
+    if (status != SR_OK || dest->is_mount) {
+        return status == SR_OK ? fill(dest, from, err) : status;
     }
-    if (chmod(from, place->mode) != 0 || rename(from, place->path) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, place->path);
+    if (chmod(from, dest->mode) != 0 || rename(from, dest->path) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, dest->path);
     }
-    return sr_file_sync_parent(place->path, err);
+    return sr_file_sync_parent(dest->path, err);
 }
 
-static int stop_at_first(const struct sr_place *place, const char *dir, const char *name, void *arg,
+static int stop_at_first(const struct sr_destination *dest, const char *dir, const char *name, void *arg,
                          struct sr_err *err)
 {
-    (void)place;
+    (void)dest;
     (void)dir;
     (void)name;
     (void)err;
@@ -299,7 +299,7 @@ static int stop_at_first(const struct sr_place *place, const char *dir, const ch
     return SR_OK;
 }
 
-int sr_place_clear(const struct sr_place *place, char ret[PATH_MAX], struct sr_err *err)
+int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX], struct sr_err *err)
 {
     char stamp[32];
     struct tm utc;
@@ -307,40 +307,40 @@ int sr_place_clear(const struct sr_place *place, char ret[PATH_MAX], struct sr_e
     time_t now = time(NULL);
     bool is_full = false;
     ret[0] = 0;
-    int status = each(place, place->path, stop_at_first, &is_full, err);
+    int status = each(dest, dest->path, stop_at_first, &is_full, err);
     if (status != SR_OK || !is_full) {
         return status;
     }
     gmtime_r(&now, &utc);
     strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", &utc);
-    if (snprintf(ret, PATH_MAX, place->is_mount ? "%s/" BEFORE "%s" : "%s.%s", place->path,
+    if (snprintf(ret, PATH_MAX, dest->is_mount ? "%s/" BEFORE "%s" : "%s.%s", dest->path,
                  stamp) >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "data_dir: path is too long");
     }
     if (lstat(ret, &info) == 0) {
         return sr_err_set(err, SR_EXISTS, "%s: exists already", ret);
     }
-    if (!place->is_mount) {
-        return rename(place->path, ret) == 0
+    if (!dest->is_mount) {
+        return rename(dest->path, ret) == 0
                    ? SR_OK
-                   : sr_err_errno(err, SR_IO, errno, "%s: cannot be moved aside", place->path);
+                   : sr_err_errno(err, SR_IO, errno, "%s: cannot be moved aside", dest->path);
     }
-    return mkdir(ret, 0700) == 0 ? each(place, place->path, move_one, ret, err)
+    return mkdir(ret, 0700) == 0 ? each(dest, dest->path, move_one, ret, err)
                                  : sr_err_errno(err, SR_IO, errno, "create %s", ret);
 }
 
-int sr_place_make(const struct sr_place *place, struct sr_err *err)
+int sr_destination_create(const struct sr_destination *dest, struct sr_err *err)
 {
-    if (mkdir(place->path, 0700) != 0) {
-        return errno == EEXIST ? SR_OK : sr_err_errno(err, SR_IO, errno, "create %s", place->path);
+    if (mkdir(dest->path, 0700) != 0) {
+        return errno == EEXIST ? SR_OK : sr_err_errno(err, SR_IO, errno, "create %s", dest->path);
     }
-    if (chmod(place->path, place->mode) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "change the mode of %s", place->path);
+    if (chmod(dest->path, dest->mode) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "change the mode of %s", dest->path);
     }
-    return sr_place_give(place, place->path, err);
+    return sr_destination_chown(dest, dest->path, err);
 }
 
-void sr_place_act_as_owner(const char *data_dir, const char *master_key_file)
+void sr_destination_become_owner(const char *data_dir, const char *master_key_file)
 {
     struct stat dir;
     struct stat key;

@@ -18,7 +18,7 @@
 
 #include "base/err.h"
 
-struct sr_place {
+struct sr_destination {
     char path[PATH_MAX]; /* links are followed */
     char work[PATH_MAX]; /* for what is unfinished, on the same disk */
     bool is_mount;       /* or it cannot be renamed for another reason */
@@ -29,25 +29,25 @@ struct sr_place {
 
 /* Find out all this for @data_dir. @doing is part of the name of the work directory. SR_INVALID:
  * the path is too long, or its links form a circle. */
-int sr_place_find(const char *data_dir, const char *master_key_file, const char *doing,
-                  struct sr_place *ret, struct sr_err *err);
+int sr_destination_resolve(const char *data_dir, const char *master_key_file, const char *doing,
+                  struct sr_destination *ret, struct sr_err *err);
 /* Whether a new data directory can go there. The place must be missing or empty. Only place->work
  * and what a file system makes by itself may be in it. SR_EXISTS, SR_IO. */
-int sr_place_check(const struct sr_place *place, struct sr_err *err);
+int sr_destination_check(const struct sr_destination *dest, struct sr_err *err);
 /* Move @from, a data directory below place->work, to this place. After a crash while a mounted disk
  * is being filled, no node starts on that disk. SR_EXISTS, SR_IO. */
-int sr_place_take(const struct sr_place *place, const char *from, struct sr_err *err);
+int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err);
 /* Move aside what is there, on the same disk. @ret is its new path; "": there was nothing.
  * SR_EXISTS, SR_IO. */
-int sr_place_clear(const struct sr_place *place, char ret[PATH_MAX], struct sr_err *err);
+int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX], struct sr_err *err);
 /* Make the directory if it is missing. */
-int sr_place_make(const struct sr_place *place, struct sr_err *err);
+int sr_destination_create(const struct sr_destination *dest, struct sr_err *err);
 /* Give @path and all below it to the owner of the place. Only root can: for others this does
  * nothing. SR_IO. */
-int sr_place_give(const struct sr_place *place, const char *path, struct sr_err *err);
+int sr_destination_chown(const struct sr_destination *dest, const char *path, struct sr_err *err);
 /* For a command that works on the data directory of a stopped node: go on as the directory's owner.
  * Then the node can read what the command writes. This does nothing if the command is not run by
  * root, or if the master key belongs to somebody else. */
-void sr_place_act_as_owner(const char *data_dir, const char *master_key_file);
+void sr_destination_become_owner(const char *data_dir, const char *master_key_file);
 
 #endif

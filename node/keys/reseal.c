@@ -49,7 +49,7 @@ static int exchange(const char *one, const char *other, struct sr_err *err)
 }
 
 /* Make DIR/reseal/state, and find out now whether it can take the place of the state. */
-static int make_place(const struct sr_reencrypt *reencrypt, struct sr_err *err)
+static int make_workdir(const struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char top[PATH_BYTES];
     char state[PATH_BYTES];
@@ -183,7 +183,7 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
                           needed >> 20, room >> 20);
     }
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
-    int status = make_place(reencrypt, err);
+    int status = make_workdir(reencrypt, err);
     if (status == SR_OK) {
         status = copy_snapshot(reencrypt, &options, bytes, config->keys.reseal_bytes_per_second, err);
     }

@@ -27,12 +27,12 @@ size_t sr_descriptors_for(size_t clients)
     sr_check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     rlim_t kept =
         limit.rlim_cur / 2 < SR_DESCRIPTORS_KEPT ? limit.rlim_cur / 2 : SR_DESCRIPTORS_KEPT;
-    rlim_t places = limit.rlim_cur - kept;
-    if (places >= clients) {
+    rlim_t slots = limit.rlim_cur - kept;
+    if (slots >= clients) {
         return clients;
     }
     sr_log(SR_LOG_WARN, "node", "fewer clients than client.connections_max",
            "connections_max=%zu advice=\"raise the hard limit of open files (LimitNOFILE)\"",
-           (size_t)places);
-    return (size_t)places;
+           (size_t)slots);
+    return (size_t)slots;
 }

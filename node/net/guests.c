@@ -79,7 +79,7 @@ static struct sr_guest *choose_leaving(const struct sr_guests *guests)
 {
     struct sr_guest *chosen = guests->oldest;
     struct sr_guest *at = chosen->next;
-    for (size_t left = guests->count - guests->places / 4; left > 1; left--, at = at->next) {
+    for (size_t left = guests->count - guests->slots / 4; left > 1; left--, at = at->next) {
         if (goes_first(guests, at, chosen)) {
             chosen = at;
         }
@@ -98,9 +98,9 @@ static bool has_sent_data(const struct sr_guest *guest)
 
 struct sr_guest *sr_guests_enter(struct sr_guests *guests, struct sr_guest *guest)
 {
-    sr_check(!guest->is_in && guest->host < SR_HOST_SLOTS && guests->places > 0);
+    sr_check(!guest->is_in && guest->host < SR_HOST_SLOTS && guests->slots > 0);
     struct sr_guest *leaving = NULL;
-    if (guests->count >= guests->places) {
+    if (guests->count >= guests->slots) {
         leaving = choose_leaving(guests);
         while (!leaving->has_sent_data && has_sent_data(leaving)) {
             leaving->has_sent_data = true;

@@ -36,7 +36,7 @@ struct sr_guests {
     struct sr_guest *oldest;
     struct sr_guest *newest;
     size_t count;
-    size_t places;
+    size_t slots;
     uint16_t held[SR_HOST_SLOTS]; /* places, by sr_host_slot */
 };
 

@@ -70,8 +70,8 @@ static struct sr_peers *peers_new(const struct sr_peers_options *options)
     peers->process |= 1; /* 0 would mean no process */
     peers->events = options->events;
     peers->arg = options->arg;
-    peers->strangers.places = STRANGERS_MAX;
-    peers->neighbours.places = NEIGHBOURS_MAX;
+    peers->strangers.slots = STRANGERS_MAX;
+    peers->neighbours.slots = NEIGHBOURS_MAX;
     peers->metrics_mutex = sr_alloc(sizeof(*peers->metrics_mutex));
     sr_check(pthread_mutex_init(peers->metrics_mutex, NULL) == 0);
     return peers;

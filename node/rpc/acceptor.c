@@ -68,11 +68,11 @@ static bool reject_with_reserve(struct rpc_acceptor *acceptor)
 const char *rpc_acceptor_check_limits(const struct sr_rpc *rpc, uint16_t host)
 {
     sr_check(host < SR_HOST_SLOTS);
-    int64_t places = (int64_t)rpc->connections_max;
-    if (sr_gauge_read(&rpc->admitted) >= places) {
+    int64_t slots = (int64_t)rpc->connections_max;
+    if (sr_gauge_read(&rpc->admitted) >= slots) {
         return "too many connections";
     }
-    return sr_gauge_read(&rpc->held[host]) >= places - places / 4
+    return sr_gauge_read(&rpc->held[host]) >= slots - slots / 4
                ? "too many connections of one host"
                : NULL;
 }

@@ -116,7 +116,7 @@ static bool admit_connection(struct rpc_connection *connection)
     return true;
 }
 
-static void give_place_back(struct rpc_connection *connection)
+static void release_slot(struct rpc_connection *connection)
 {
     struct sr_rpc *rpc = connection->loop->rpc;
     sr_guests_leave(&connection->loop->guests, &connection->guest);
@@ -209,7 +209,7 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     rpc_http1_free(connection->http1);
     nghttp2_session_del(connection->session);
     unlink_connection(connection);
-    give_place_back(connection);
+    release_slot(connection);
     sr_free(connection);
     rpc_loop_connection_gone(loop);
 }

@@ -49,7 +49,7 @@ static int open_parts(struct sr_rpc *rpc, const struct sr_rpc_options *options, 
         if (status != SR_OK) {
             return status;
         }
-        loop->guests.places = SR_GUESTS_MAX / options->loop_count;
+        loop->guests.slots = SR_GUESTS_MAX / options->loop_count;
         rpc->loop_count++;
     }
     return rpc_acceptor_attach(&rpc->acceptor, &rpc->loops[0].uv, err);

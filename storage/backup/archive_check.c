@@ -84,7 +84,7 @@ static int check_incremental_header(struct sr_archive_check *check, struct sr_by
 
 /* ---- Records ---- */
 
-static int no_place(const char *what, int64_t revision, struct sr_err *err)
+static int out_of_order(const char *what, int64_t revision, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "%s %lld has no place there", what, (long long)revision);
 }
@@ -99,18 +99,18 @@ static int check_version(struct sr_archive_check *check, const struct sr_version
     bool begins = position->sub == 0;
 
     if (version->sub == UINT32_MAX || revision > check->info.header.revision) {
-        return no_place("revision", revision, err);
+        return out_of_order("revision", revision, err);
     }
     if (is_incremental) {
         bool next = revision == position->revision + (begins ? 0 : 1);
         bool same = !begins && revision == position->revision;
         if ((!next && !same) || version->sub != (same ? position->sub : 0) ||
             revision > check->mark.revision) {
-            return no_place("revision", revision, err);
+            return out_of_order("revision", revision, err);
         }
     } else if (revision < position->revision ||
                (revision == position->revision && version->sub < position->sub)) {
-        return no_place("revision", revision, err);
+        return out_of_order("revision", revision, err);
     }
     position->revision = revision;
     position->sub = version->sub + 1;
@@ -154,7 +154,7 @@ static int check_request(struct sr_archive_check *check, const struct sr_remembe
                item->revision >= check->request_revision;
     }
     if (!fits) {
-        return no_place("remembered request", (int64_t)item->number, err);
+        return out_of_order("remembered request", (int64_t)item->number, err);
     }
     check->request_revision = item->revision;
     position->request = item->number + 1;
@@ -229,7 +229,7 @@ static int check_mark(struct sr_archive_check *check, struct sr_bytes data, stru
         mark.revision > check->info.header.revision ||
         (check->position.versions > 0 && check->position.revision != check->mark.revision) ||
         (check->position.versions == 0 && check->mark.revision != check->info.header.since)) {
-        return no_place("mark", mark.revision, err);
+        return out_of_order("mark", mark.revision, err);
     }
     check->mark = mark;
     check->info.newest_time_ms = mark.time_ms;

@@ -54,7 +54,7 @@ static int take_name(void *arg, const struct sr_target_object *object, struct sr
 
 /* Sort by cluster and kind. Incremental backups come first, by revision; then full ones, by
  * sequence. */
-static int by_place(const void *a, const void *b)
+static int by_cluster_and_kind(const void *a, const void *b)
 {
     const struct sr_object_parts *left = a;
     const struct sr_object_parts *right = b;
@@ -130,7 +130,7 @@ int sr_plan_list(struct sr_planning *planning, struct sr_err *err)
     }
     struct sr_object_parts *list = listed(planning, &count);
     if (count > 0) {
-        qsort(list, count, sizeof(*list), by_place);
+        qsort(list, count, sizeof(*list), by_cluster_and_kind);
     }
     count_clusters(planning);
     status = choose_cluster(planning, err);

@@ -104,7 +104,7 @@ static int open_file(struct importing *importing, struct sr_err *err)
 
 /* ---- What is in it ---- */
 
-static int take_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *ret_place,
+static int take_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *ret_sub_revision,
                          bool *ret_tombstone, struct sr_err *err)
 {
     *ret_tombstone =
@@ -113,12 +113,12 @@ static int take_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *r
         return sr_err_set(err, SR_CORRUPT, "a key of %zu bytes is no revision", key.size);
     }
     uint64_t revision = sr_get_u64(key.data);
-    uint64_t place = sr_get_u64(key.data + 9);
-    if (revision == 0 || revision >= SR_SNAPSHOT_END || place >= UINT32_MAX) {
-        return sr_err_set(err, SR_CORRUPT, "revision %" PRIu64 ", place %" PRIu64, revision, place);
+    uint64_t sub_revision = sr_get_u64(key.data + 9);
+    if (revision == 0 || revision >= SR_SNAPSHOT_END || sub_revision >= UINT32_MAX) {
+        return sr_err_set(err, SR_CORRUPT, "revision %" PRIu64 ", place %" PRIu64, revision, sub_revision);
     }
     *ret_revision = (int64_t)revision;
-    *ret_place = (uint32_t)place;
+    *ret_sub_revision = (uint32_t)sub_revision;
     return SR_OK;
 }
 
@@ -126,10 +126,10 @@ static int take_revision(struct sr_bytes key, int64_t *ret_revision, uint32_t *r
 static int note_last(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct importing *importing = arg;
-    uint32_t place = 0;
+    uint32_t sub_revision = 0;
     bool tombstone = false;
     (void)value;
-    return take_revision(key, &importing->revision, &place, &tombstone, err);
+    return take_revision(key, &importing->revision, &sub_revision, &tombstone, err);
 }
 
 /* A compaction that has begun has removed some versions, if it has not finished. */
@@ -138,13 +138,13 @@ static int note_compaction(void *arg, struct sr_bytes key, struct sr_bytes value
 {
     struct importing *importing = arg;
     int64_t revision = 0;
-    uint32_t place = 0;
+    uint32_t sub_revision = 0;
     bool tombstone = false;
     if (!sr_bytes_equal(key, sr_bytes_of("scheduledCompactRev")) &&
         !sr_bytes_equal(key, sr_bytes_of("finishedCompactRev"))) {
         return SR_OK;
     }
-    int status = take_revision(value, &revision, &place, &tombstone, err);
+    int status = take_revision(value, &revision, &sub_revision, &tombstone, err);
     if (status == SR_OK && revision > importing->compact_revision) {
         importing->compact_revision = revision;
     }

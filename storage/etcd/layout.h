@@ -24,11 +24,11 @@
 #define ETCD_DIGEST_BYTES    32
 
 static inline void etcd_revision_pack(uint8_t out[ETCD_REVISION_BYTES], int64_t revision,
-                                      uint64_t place)
+                                      uint64_t sub_revision)
 {
     sr_put_u64(out, (uint64_t)revision);
     out[8] = '_';
-    sr_put_u64(out + 9, place);
+    sr_put_u64(out + 9, sub_revision);
 }
 
 #endif

@@ -49,8 +49,8 @@ void sr_subjects_free(struct sr_subjects *table)
 
 static struct sr_subject_row *row_of(const struct sr_subjects *table, const uint8_t *id)
 {
-    uint32_t place = sr_subject_index_find(table, id);
-    return place == 0 ? NULL : sr_subjects_row(table, place - 1);
+    uint32_t position = sr_subject_index_find(table, id);
+    return position == 0 ? NULL : sr_subjects_row(table, position - 1);
 }
 
 static uint8_t *epoch_key(const struct sr_subjects *table, uint32_t epoch)

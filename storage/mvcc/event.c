@@ -11,45 +11,45 @@
 
 #include "storage/mvcc/pages.h"
 
-static int odd_event(int64_t revision, struct sr_err *err)
+static int invalid_event(int64_t revision, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
 }
 
-static int misplaced(struct sr_err *err)
+static int out_of_order(struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "log: events are not where they belong");
 }
 
-static bool is_before(const MDB_val *key, const uint8_t place[SR_LOG_KEY_BYTES])
+static bool is_before(const MDB_val *key, const uint8_t position[SR_LOG_KEY_BYTES])
 {
-    return key->mv_size == SR_LOG_KEY_BYTES && memcmp(key->mv_data, place, SR_LOG_KEY_BYTES) < 0;
+    return key->mv_size == SR_LOG_KEY_BYTES && memcmp(key->mv_data, position, SR_LOG_KEY_BYTES) < 0;
 }
 
-/* Whether @move leads to no entry, or to one before @place. */
-static bool leads_before(struct sr_event_reader *reader, MDB_cursor_op move,
-                         const uint8_t place[SR_LOG_KEY_BYTES])
+/* Whether @move leads to no entry, or to one before @position. */
+static bool moves_before(struct sr_event_reader *reader, MDB_cursor_op move,
+                         const uint8_t position[SR_LOG_KEY_BYTES])
 {
     MDB_val key;
     MDB_val data;
     int code = mdb_cursor_get(reader->cursor, &key, &data, move);
 
     return code == MDB_NOTFOUND ||
-           (code == 0 && is_before(&key, place) &&
+           (code == 0 && is_before(&key, position) &&
             sr_pages_leaf_ascends(key.mv_data, reader->decryptor->lmdb->page_bytes));
 }
 
-/* Whether @found, at the cursor, is really the first entry from @place on. A new leaf is looked up
+/* Whether @found, at the cursor, is really the first entry from @position on. A new leaf is looked up
  * again from the root: a wrong page number may have led there. */
 static bool is_first(struct sr_event_reader *reader, MDB_val found,
-                     const uint8_t place[SR_LOG_KEY_BYTES])
+                     const uint8_t position[SR_LOG_KEY_BYTES])
 {
     size_t page_bytes = reader->decryptor->lmdb->page_bytes;
     uintptr_t page = (uintptr_t)found.mv_data / page_bytes;
     MDB_cursor *cursor = reader->cursor;
     MDB_val data;
 
-    if (is_before(&found, place)) {
+    if (is_before(&found, position)) {
         return false;
     }
     if (page == reader->checked_page) {
@@ -59,7 +59,7 @@ static bool is_first(struct sr_event_reader *reader, MDB_val found,
     return sr_pages_leaf_ascends(found.mv_data, page_bytes) &&
            mdb_cursor_renew(mdb_cursor_txn(cursor), cursor) == 0 &&
            mdb_cursor_get(cursor, &found, &data, MDB_SET) == 0 &&
-           leads_before(reader, MDB_PREV, place) &&
+           moves_before(reader, MDB_PREV, position) &&
            mdb_cursor_get(cursor, &found, &data, MDB_SET) == 0;
 }
 
@@ -79,7 +79,7 @@ static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data
     for (uint16_t piece = 0;; piece++) {
         sr_log_key_pack(expected, version->mod_revision, version->sub, piece);
         if (memcmp(key.mv_data, expected, sizeof(expected)) != 0 || piece == UINT16_MAX) {
-            return odd_event(version->mod_revision, err);
+            return invalid_event(version->mod_revision, err);
         }
         sr_read_ahead(&reader->decryptor->log_ahead, key.mv_data,
                       reader->decryptor->lmdb->page_bytes);
@@ -91,7 +91,7 @@ static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data
         }
     }
     if (status == 0 && is_before(&key, expected)) {
-        return misplaced(err);
+        return out_of_order(err);
     }
     return status == 0 || status == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(status, "read log", err);
 }
@@ -120,13 +120,13 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
     sr_log_key_pack(bytes, revision, sub, 0);
     status = mdb_cursor_get(reader->cursor, &key, &data, MDB_SET_RANGE);
     if (status == MDB_NOTFOUND) {
-        return leads_before(reader, MDB_LAST, bytes) ? SR_NOT_FOUND : misplaced(err);
+        return moves_before(reader, MDB_LAST, bytes) ? SR_NOT_FOUND : out_of_order(err);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "read log", err);
     }
     if (!is_first(reader, key, bytes)) {
-        return misplaced(err);
+        return out_of_order(err);
     }
     sr_buf_clear(&reader->record);
     status = join_pieces(reader, key, data, ret, err);

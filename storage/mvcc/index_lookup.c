@@ -7,7 +7,7 @@
 
 #include "storage/mvcc/pages.h"
 
-static int misplaced(struct sr_view *view)
+static int out_of_order(struct sr_view *view)
 {
     return sr_err_set(&view->err, SR_CORRUPT, "index: names are not where they belong");
 }
@@ -43,7 +43,7 @@ int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *want
                          MDB_val *ret_encrypted, struct sr_version *ret_version, int *ret_status)
 {
     const MDB_val sought = *wanted;
-    struct sr_version neighbour;
+    struct sr_version neighbor;
     MDB_val before;
     MDB_val encrypted;
     int status = SR_OK;
@@ -55,22 +55,22 @@ int sr_index_lookup_seek(struct sr_view *view, MDB_cursor *cursor, MDB_val *want
     }
     if (code == 0) {
         status = compare_keys(view, &sought, wanted) > 0
-                     ? misplaced(view)
+                     ? out_of_order(view)
                      : check_entry(view, wanted, ret_encrypted, ret_version);
     }
-    int there = mdb_cursor_get(cursor, &before, &encrypted, code == 0 ? MDB_PREV : MDB_LAST);
-    if (there != 0 && there != MDB_NOTFOUND) {
-        return there;
+    int prev_code = mdb_cursor_get(cursor, &before, &encrypted, code == 0 ? MDB_PREV : MDB_LAST);
+    if (prev_code != 0 && prev_code != MDB_NOTFOUND) {
+        return prev_code;
     }
-    if (status == SR_OK && there == 0) {
+    if (status == SR_OK && prev_code == 0) {
         status = compare_keys(view, &before, &sought) >= 0
-                     ? misplaced(view)
-                     : check_entry(view, &before, &encrypted, &neighbour);
+                     ? out_of_order(view)
+                     : check_entry(view, &before, &encrypted, &neighbor);
     }
     *ret_status = status;
     if (status != SR_OK || code != 0) {
         return code;
     }
     /* Move back to the entry found. At the first entry there was no step back to undo. */
-    return mdb_cursor_get(cursor, wanted, ret_encrypted, there == 0 ? MDB_NEXT : MDB_FIRST);
+    return mdb_cursor_get(cursor, wanted, ret_encrypted, prev_code == 0 ? MDB_NEXT : MDB_FIRST);
 }

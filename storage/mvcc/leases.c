@@ -16,7 +16,7 @@
 #include "storage/keys/siphash.h"
 #include "storage/mvcc/lease_table.h"
 
-#define PLACES_FIRST ((size_t)64)
+#define INITIAL_CAPACITY ((size_t)64)
 
 struct entry {
     struct sr_lease lease;
@@ -35,7 +35,7 @@ struct sr_leases {
     uint8_t hash_key[SR_SIPHASH_KEY_BYTES];
     struct entry *entry;
     size_t count;
-    size_t places;   /* room in held, a power of two; the table has twice as many slots */
+    size_t capacity;   /* room in held, a power of two; the table has twice as many slots */
     uint32_t *table; /* place + 1; 0 is empty */
     struct timer *heap;
     size_t timer_count;
@@ -48,7 +48,7 @@ struct sr_leases {
 
 static size_t slot_mask(const struct sr_leases *leases)
 {
-    return leases->places * 2 - 1;
+    return leases->capacity * 2 - 1;
 }
 
 static size_t home_of(const struct sr_leases *leases, int64_t id)
@@ -71,8 +71,8 @@ static size_t find_slot(const struct sr_leases *leases, int64_t id)
 
 static struct entry *find(const struct sr_leases *leases, int64_t id)
 {
-    uint32_t place = leases->table[find_slot(leases, id)];
-    return place == 0 ? NULL : &leases->entry[place - 1];
+    uint32_t index = leases->table[find_slot(leases, id)];
+    return index == 0 ? NULL : &leases->entry[index - 1];
 }
 
 /* Empty @slot, and move up the entries that were stored further on because of it. */
@@ -92,10 +92,10 @@ static void empty_slot(struct sr_leases *leases, size_t slot)
 
 static void grow(struct sr_leases *leases)
 {
-    leases->places = leases->places == 0 ? PLACES_FIRST : leases->places * 2;
-    leases->entry = sr_realloc(leases->entry, leases->places * sizeof(*leases->entry));
+    leases->capacity = leases->capacity == 0 ? INITIAL_CAPACITY : leases->capacity * 2;
+    leases->entry = sr_realloc(leases->entry, leases->capacity * sizeof(*leases->entry));
     sr_free(leases->table);
-    leases->table = sr_calloc(leases->places * 2, sizeof(*leases->table));
+    leases->table = sr_calloc(leases->capacity * 2, sizeof(*leases->table));
     for (size_t i = 0; i < leases->count; i++) {
         leases->table[find_slot(leases, leases->entry[i].lease.id)] = (uint32_t)i + 1;
     }
@@ -152,7 +152,7 @@ static void add_timer(struct sr_leases *leases, const struct entry *entry)
         return;
     }
     if (leases->timer_count == leases->timer_capacity) {
-        leases->timer_capacity = leases->timer_capacity == 0 ? PLACES_FIRST : leases->timer_capacity * 2;
+        leases->timer_capacity = leases->timer_capacity == 0 ? INITIAL_CAPACITY : leases->timer_capacity * 2;
         leases->heap = sr_realloc(leases->heap, leases->timer_capacity * sizeof(*leases->heap));
     }
     leases->timer_count++;
@@ -188,7 +188,7 @@ void sr_leases_free(struct sr_leases *leases)
 void sr_leases_put(struct sr_leases *leases, const struct sr_lease *lease)
 {
     pthread_mutex_lock(&leases->mutex);
-    if (leases->count == leases->places) {
+    if (leases->count == leases->capacity) {
         grow(leases);
     }
     size_t slot = find_slot(leases, lease->id);
@@ -205,13 +205,13 @@ void sr_leases_drop(struct sr_leases *leases, int64_t id)
     pthread_mutex_lock(&leases->mutex);
     size_t slot = find_slot(leases, id);
     sr_check(leases->table[slot] != 0);
-    size_t place = leases->table[slot] - 1;
+    size_t index = leases->table[slot] - 1;
     empty_slot(leases, slot);
     leases->count--;
-    if (place != leases->count) { /* the last one fills the gap */
+    if (index != leases->count) { /* the last one fills the gap */
         size_t last = find_slot(leases, leases->entry[leases->count].lease.id);
-        leases->entry[place] = leases->entry[leases->count];
-        leases->table[last] = (uint32_t)place + 1;
+        leases->entry[index] = leases->entry[leases->count];
+        leases->table[last] = (uint32_t)index + 1;
     }
     pthread_mutex_unlock(&leases->mutex);
 }

@@ -123,12 +123,12 @@ static const struct sr_memtable_slot *slot_of(const struct sr_memtable_entry *en
 
 static void slot_publish(struct sr_memtable_index *index, struct sr_memtable_slot *slot)
 {
-    _Atomic uint64_t *place = &index->buckets[slot->hash % BUCKETS];
-    uint64_t bucket = atomic_load_explicit(place, memory_order_relaxed);
+    _Atomic uint64_t *head = &index->buckets[slot->hash % BUCKETS];
+    uint64_t bucket = atomic_load_explicit(head, memory_order_relaxed);
 
     slot->next = first_slot(bucket);
     bucket = (bucket >> ADDRESS_BITS << ADDRESS_BITS) | tag_of(slot->hash) | (uintptr_t)slot;
-    atomic_store_explicit(place, bucket, memory_order_release);
+    atomic_store_explicit(head, bucket, memory_order_release);
 }
 
 static void expect(const struct sr_memtable_index *index, const uint32_t *hashes, size_t count)

@@ -71,12 +71,12 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
 int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_version *ret_version,
                  struct sr_err *err);
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan
- * after sr_scan_place. */
+ * after sr_scan_position. */
 int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
                   struct sr_version *ret_version, struct sr_err *err);
 /* The last name that the scan has looked at; empty if there is none yet. Valid until the next
  * call. */
-struct sr_bytes sr_scan_place(const struct sr_scan *scan);
+struct sr_bytes sr_scan_position(const struct sr_scan *scan);
 void sr_scan_close(struct sr_scan *scan); /* before its view; NULL is fine */
 
 /* ---- Writing, on the apply thread inside sr_store_apply ---- */

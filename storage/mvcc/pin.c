@@ -45,14 +45,14 @@ int sr_pin_begin(struct sr_store *store, struct sr_pin *pin, struct sr_err *err)
 
 void sr_pin_end(struct sr_store *store, struct sr_pin *pin)
 {
-    struct sr_pin **place = &store->pins;
+    struct sr_pin **link = &store->pins;
 
     pthread_mutex_lock(&store->mutex);
-    while (*place != pin) {
-        sr_check(*place != NULL); /* it was never begun, or has ended */
-        place = &(*place)->next;
+    while (*link != pin) {
+        sr_check(*link != NULL); /* it was never begun, or has ended */
+        link = &(*link)->next;
     }
-    *place = pin->next;
+    *link = pin->next;
     pthread_mutex_unlock(&store->mutex);
 }
 

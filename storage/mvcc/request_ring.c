@@ -20,22 +20,22 @@ _Static_assert((SR_TIMED_REQUESTS_MAX & (SR_TIMED_REQUESTS_MAX - 1)) == 0, "doub
 
 static struct sr_request_ring ring_of(size_t size)
 {
-    return (struct sr_request_ring){size, sr_calloc(size, sizeof(struct sr_request_place)),
+    return (struct sr_request_ring){size, sr_calloc(size, sizeof(struct sr_request_slot)),
                                     sr_calloc(size * 2, sizeof(uint32_t))};
 }
 
 static void close_ring(struct sr_request_ring *ring)
 {
-    sr_free(ring->places);
+    sr_free(ring->slots);
     sr_free(ring->table);
     *ring = (struct sr_request_ring){0};
 }
 
-static struct sr_request_place *place_of(const struct sr_requests *requests, uint64_t number)
+static struct sr_request_slot *slot_of(const struct sr_requests *requests, uint64_t number)
 {
     const struct sr_request_ring *ring =
         number < requests->former_end ? &requests->former : &requests->ring;
-    return &ring->places[number & (ring->size - 1)];
+    return &ring->slots[number & (ring->size - 1)];
 }
 
 struct sr_requests *sr_request_ring_new(const uint8_t seed[16])
@@ -60,7 +60,7 @@ void sr_requests_free(struct sr_requests *requests)
         return;
     }
     for (uint64_t number = requests->first_fresh; number < requests->next; number++) {
-        sr_remembered_unref(place_of(requests, number)->fresh);
+        sr_remembered_unref(slot_of(requests, number)->fresh);
     }
     close_ring(&requests->ring);
     close_ring(&requests->former);
@@ -86,7 +86,7 @@ static size_t find_slot(const struct sr_requests *requests, const struct sr_requ
     size_t mask = ring->size * 2 - 1;
     size_t slot = hash_of(requests, name) & mask;
     while (ring->table[slot] != 0 &&
-           memcmp(&ring->places[ring->table[slot] - 1].name, name, sizeof(*name)) != 0) {
+           memcmp(&ring->slots[ring->table[slot] - 1].name, name, sizeof(*name)) != 0) {
         slot = (slot + 1) & mask;
     }
     return slot;
@@ -99,7 +99,7 @@ static void take_from_table(struct sr_requests *requests, const struct sr_reques
     size_t mask = ring->size * 2 - 1;
     size_t gap = find_slot(requests, ring, name);
     for (size_t at = (gap + 1) & mask; ring->table[at] != 0; at = (at + 1) & mask) {
-        size_t home = hash_of(requests, &ring->places[ring->table[at] - 1].name);
+        size_t home = hash_of(requests, &ring->slots[ring->table[at] - 1].name);
         if (((at - home) & mask) >= ((at - gap) & mask)) {
             ring->table[gap] = ring->table[at];
             gap = at;
@@ -108,13 +108,13 @@ static void take_from_table(struct sr_requests *requests, const struct sr_reques
     ring->table[gap] = 0;
 }
 
-static void put(struct sr_requests *requests, uint64_t number, struct sr_request_place place)
+static void put(struct sr_requests *requests, uint64_t number, struct sr_request_slot item)
 {
     struct sr_request_ring *ring = &requests->ring;
-    size_t slot = find_slot(requests, ring, &place.name);
+    size_t slot = find_slot(requests, ring, &item.name);
     size_t at = number & (ring->size - 1);
     sr_check(ring->table[slot] == 0); /* found before, or written once */
-    ring->places[at] = place;
+    ring->slots[at] = item;
     ring->table[slot] = (uint32_t)at + 1;
 }
 
@@ -140,8 +140,8 @@ static void grow(struct sr_requests *requests)
 static void move_some(struct sr_requests *requests)
 {
     for (int i = 0; i < MOVES && requests->former_end > requests->first; i++) {
-        struct sr_request_place place = *place_of(requests, requests->former_end - 1);
-        put(requests, --requests->former_end, place);
+        struct sr_request_slot item = *slot_of(requests, requests->former_end - 1);
+        put(requests, --requests->former_end, item);
     }
 }
 
@@ -158,12 +158,12 @@ static void close_former_if_empty(struct sr_requests *requests)
 void sr_request_ring_forget(struct sr_requests *requests)
 {
     sr_check(requests->first < requests->next);
-    struct sr_request_place *place = place_of(requests, requests->first);
+    struct sr_request_slot *item = slot_of(requests, requests->first);
     if (requests->first >= requests->former_end) { /* the former table stays as it is */
-        take_from_table(requests, &place->name);
+        take_from_table(requests, &item->name);
     }
-    sr_remembered_unref(place->fresh);
-    place->fresh = NULL;
+    sr_remembered_unref(item->fresh);
+    item->fresh = NULL;
     requests->first++;
     if (requests->first_fresh < requests->first) {
         requests->first_fresh = requests->first;
@@ -186,7 +186,7 @@ void sr_request_ring_add(struct sr_requests *requests, size_t most,
     if (requests->next - requests->first == requests->ring.size) {
         grow(requests);
     }
-    put(requests, requests->next++, (struct sr_request_place){.name = *name, .fresh = fresh});
+    put(requests, requests->next++, (struct sr_request_slot){.name = *name, .fresh = fresh});
     move_some(requests);
     close_former_if_empty(requests);
 }
@@ -202,7 +202,7 @@ bool sr_request_ring_find(const struct sr_requests *requests, const struct sr_re
         return false;
     }
     *ret_number = number;
-    *ret_fresh = place_of(requests, number)->fresh;
+    *ret_fresh = slot_of(requests, number)->fresh;
     return true;
 }
 
@@ -216,14 +216,14 @@ bool sr_request_ring_has(const struct sr_requests *requests, const struct sr_req
 void sr_request_ring_drop_durable(struct sr_requests *requests)
 {
     for (; requests->first_fresh < requests->next; requests->first_fresh++) {
-        struct sr_request_place *place = place_of(requests, requests->first_fresh);
-        if (place->fresh == NULL) {
+        struct sr_request_slot *item = slot_of(requests, requests->first_fresh);
+        if (item->fresh == NULL) {
             continue;
         }
-        if (!atomic_load_explicit(&place->fresh->durable, memory_order_acquire)) {
+        if (!atomic_load_explicit(&item->fresh->durable, memory_order_acquire)) {
             return;
         }
-        sr_remembered_unref(place->fresh);
-        place->fresh = NULL;
+        sr_remembered_unref(item->fresh);
+        item->fresh = NULL;
     }
 }

@@ -8,14 +8,14 @@
 
 #include "storage/mvcc/request_ids.h"
 
-struct sr_request_place {
+struct sr_request_slot {
     struct sr_request_name name;
     struct sr_remembered *fresh; /* NULL: the answer is in LMDB */
 };
 
 struct sr_request_ring {
     size_t size;                     /* a power of two; the table has twice as much */
-    struct sr_request_place *places; /* number modulo size */
+    struct sr_request_slot *slots; /* number modulo size */
     uint32_t *table;                 /* place + 1; 0 is empty */
 };
 

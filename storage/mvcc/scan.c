@@ -173,7 +173,7 @@ int sr_scan_go_on(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *r
     return SR_OK;
 }
 
-struct sr_bytes sr_scan_place(const struct sr_scan *scan)
+struct sr_bytes sr_scan_position(const struct sr_scan *scan)
 {
     return scan->started ? scan->key : (struct sr_bytes){0};
 }

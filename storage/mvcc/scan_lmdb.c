@@ -34,8 +34,8 @@ static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_v
     int status =
         sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version, &view->err);
     if (status == SR_OK) {
-        scan->place.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
-        memcpy(scan->place.bytes, key->mv_data, scan->place.encrypted_name_size);
+        scan->position.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
+        memcpy(scan->position.bytes, key->mv_data, scan->position.encrypted_name_size);
     }
     return status;
 }
@@ -45,7 +45,7 @@ static int show(struct sr_lmdb_scan *scan)
 {
     int status = sr_name_decrypt(
         scan->view->store->lmdb.codec, (struct sr_bytes){scan->links.data, scan->links.size},
-        (struct sr_bytes){scan->place.bytes, scan->place.encrypted_name_size}, &scan->name,
+        (struct sr_bytes){scan->position.bytes, scan->position.encrypted_name_size}, &scan->name,
         &scan->view->err);
 
     scan->valid = status == SR_OK;
@@ -65,29 +65,29 @@ static void update_group(struct sr_lmdb_scan *scan)
 static bool is_in_group(const struct sr_lmdb_scan *scan)
 {
     if (scan->links.size == 0) {
-        return !sr_name_is_grouped(scan->view->store->lmdb.codec, scan->place.bytes);
+        return !sr_name_is_grouped(scan->view->store->lmdb.codec, scan->position.bytes);
     }
-    return scan->place.encrypted_name_size > SR_GROUP_BYTES &&
-           memcmp(scan->place.bytes, scan->group, SR_GROUP_BYTES) == 0;
+    return scan->position.encrypted_name_size > SR_GROUP_BYTES &&
+           memcmp(scan->position.bytes, scan->group, SR_GROUP_BYTES) == 0;
 }
 
 /* The current place is a link. Move it to the beginning of its group. */
 static void enter_group(struct sr_lmdb_scan *scan)
 {
-    sr_buf_append(&scan->links, scan->place.bytes, SR_LINK_BYTES);
+    sr_buf_append(&scan->links, scan->position.bytes, SR_LINK_BYTES);
     update_group(scan);
-    memcpy(scan->place.bytes, scan->group, SR_GROUP_BYTES);
-    scan->place.encrypted_name_size = SR_GROUP_BYTES;
-    sr_idx_key_set_first(&scan->place);
+    memcpy(scan->position.bytes, scan->group, SR_GROUP_BYTES);
+    scan->position.encrypted_name_size = SR_GROUP_BYTES;
+    sr_idx_key_set_first(&scan->position);
 }
 
 /* Move the current place behind the link of its group. */
 static void leave_group(struct sr_lmdb_scan *scan)
 {
     scan->links.size -= SR_LINK_BYTES;
-    memcpy(scan->place.bytes, scan->links.data + scan->links.size, SR_LINK_BYTES);
-    scan->place.encrypted_name_size = SR_LINK_BYTES;
-    sr_idx_key_set_last(&scan->place);
+    memcpy(scan->position.bytes, scan->links.data + scan->links.size, SR_LINK_BYTES);
+    scan->position.encrypted_name_size = SR_LINK_BYTES;
+    sr_idx_key_set_last(&scan->position);
     update_group(scan);
 }
 
@@ -120,11 +120,11 @@ static int settle(struct sr_lmdb_scan *scan, int code, int status, MDB_val *key,
             return show(scan);
         } else {
             is_too_new = true;
-            sr_idx_key_set_revision(&scan->place, scan->revision);
+            sr_idx_key_set_revision(&scan->position, scan->revision);
         }
-        *key = sr_idx_key_val(&scan->place);
+        *key = sr_idx_key_val(&scan->position);
         code = seek(scan, key, encrypted, &status);
-        if (is_too_new && code == 0 && status == SR_OK && !sr_idx_key_same(&scan->place, key)) {
+        if (is_too_new && code == 0 && status == SR_OK && !sr_idx_key_same(&scan->position, key)) {
             hidden += 1 + scan->links.size / SR_LINK_BYTES;
         }
         if (hidden >= HIDDEN_MAX) { /* return the name as if it had been deleted */
@@ -161,15 +161,15 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
         begin.size = SR_KEY_BYTES_MAX;
         above = true;
     }
-    scan->place.encrypted_name_size =
-        sr_name_encrypt_links(view->store->lmdb.codec, begin, &scan->links, scan->place.bytes);
+    scan->position.encrypted_name_size =
+        sr_name_encrypt_links(view->store->lmdb.codec, begin, &scan->links, scan->position.bytes);
     update_group(scan);
     if (above) {
-        sr_idx_key_set_last(&scan->place);
+        sr_idx_key_set_last(&scan->position);
     } else {
-        sr_idx_key_set_first(&scan->place);
+        sr_idx_key_set_first(&scan->position);
     }
-    key = sr_idx_key_val(&scan->place);
+    key = sr_idx_key_val(&scan->position);
     code = seek(scan, &key, &encrypted, &status);
     return settle(scan, code, status, &key, &encrypted);
 }
@@ -184,13 +184,13 @@ int sr_lmdb_scan_next(struct sr_lmdb_scan *scan)
     sr_lmdb_enter(&scan->view->store->lmdb);
     for (int steps = 0; steps < STEPS_MAX && !scan->hidden; steps++) {
         code = mdb_cursor_get(scan->cursor, &key, &encrypted, MDB_NEXT);
-        if (code != 0 || !sr_idx_key_same(&scan->place, &key)) {
+        if (code != 0 || !sr_idx_key_same(&scan->position, &key)) {
             return settle(scan, code, SR_OK, &key, &encrypted);
         }
     }
     scan->hidden = false;
-    sr_idx_key_set_last(&scan->place);
-    key = sr_idx_key_val(&scan->place);
+    sr_idx_key_set_last(&scan->position);
+    key = sr_idx_key_val(&scan->position);
     code = seek(scan, &key, &encrypted, &status);
     return settle(scan, code, status, &key, &encrypted);
 }

@@ -57,7 +57,7 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
                    bool encrypts, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
-    uint8_t place[16];
+    uint8_t aad[16];
     uint8_t *piece = frame + HEAD_BYTES;
     size_t size = sr_get_u32(frame);
     int status = sr_keyring_derive(store->options.keyring, sr_get_u32(frame + 4), NAME, frame + 8,
@@ -67,11 +67,11 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
     }
     struct sr_aead *aead = sr_aead_new(key);
     sr_secret_wipe(key, sizeof(key));
-    sr_put_u64(place, file->number);
-    sr_put_u64(place + 8, file->bytes);
-    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, place, sizeof(place), piece, size,
+    sr_put_u64(aad, file->number);
+    sr_put_u64(aad + 8, file->bytes);
+    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), piece, size,
                              piece, err)
-                   : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, place, sizeof(place), piece, size,
+                   : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), piece, size,
                                piece, err);
     sr_aead_free(aead);
     return status;

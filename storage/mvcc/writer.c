@@ -47,7 +47,7 @@ void sr_writer_expect(struct sr_store *store, const struct sr_bytes *keys, size_
 }
 
 /* The one place for @name. The last block of an encrypted name is as good as a hash. */
-static struct sr_lookup *place_of(const struct sr_store *store, const struct sr_idx_key *name)
+static struct sr_lookup *slot_of(const struct sr_store *store, const struct sr_idx_key *name)
 {
     return &store->lookups[sr_get_u32(name->bytes + name->encrypted_name_size - 4) % LOOKUPS];
 }
@@ -70,7 +70,7 @@ void sr_writer_look_up(struct sr_store *store, struct sr_bytes key)
     if (store->lookups == NULL) {
         store->lookups = sr_calloc(LOOKUPS, sizeof(*store->lookups));
     }
-    struct sr_lookup *lookup = place_of(store, &name);
+    struct sr_lookup *lookup = slot_of(store, &name);
     lookup->snapshot = mdb_txn_id(view->txn);
     lookup->status = status;
     lookup->version = version;
@@ -81,7 +81,7 @@ void sr_writer_look_up(struct sr_store *store, struct sr_bytes key)
 int sr_writer_search(struct sr_store *store, struct sr_idx_key *name,
                      struct sr_version *ret_version)
 {
-    const struct sr_lookup *lookup = store->lookups == NULL ? NULL : place_of(store, name);
+    const struct sr_lookup *lookup = store->lookups == NULL ? NULL : slot_of(store, name);
 
     store->searches++;
     if (lookup == NULL || lookup->snapshot != mdb_txn_id(store->writer->txn) ||

@@ -14,7 +14,7 @@
 #define KEY_CHECK_BYTES 8
 #define SALT_AT         (SR_RAFTLOG_PREAMBLE_BYTES - SR_SALT_BYTES)
 #define MAC_AT          (SR_RAFTLOG_FRAME_HEADER - SR_AEAD_TAG_BYTES)
-#define PLACE_BYTES     16
+#define POSITION_BYTES     16
 #define END_MARK        UINT32_C(0x53524e44)
 #define END_MARK_BYTES  4
 
@@ -179,20 +179,20 @@ size_t sr_raftlog_body_bytes(size_t entries)
 }
 
 /* Build the additional authenticated data: @size bytes of the header, and its place. */
-static size_t frame_aad(const uint8_t *header, size_t size, struct sr_raftlog_place place,
-                        uint8_t out[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES])
+static size_t frame_aad(const uint8_t *header, size_t size, struct sr_raftlog_frame_pos position,
+                        uint8_t out[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES])
 {
     memcpy(out, header, size);
-    sr_put_u64(out + size, place.number);
-    sr_put_u64(out + size + 8, place.offset);
-    return size + PLACE_BYTES;
+    sr_put_u64(out + size, position.number);
+    sr_put_u64(out + size + 8, position.offset);
+    return size + POSITION_BYTES;
 }
 
-int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_place place,
+int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                           struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
                           uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
 {
-    uint8_t aad[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES];
+    uint8_t aad[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES];
     size_t total = sr_raftlog_frame_bytes(frame->body);
     uint8_t *ciphertext = out + SR_RAFTLOG_FRAME_HEADER;
     uint64_t body_counter;
@@ -214,13 +214,13 @@ int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_place place
     sr_put_u64(out + 24, frame->truncate_from);
     sr_put_u64(out + 32, frame->counter);
     memcpy(out + 40, frame->before, SR_AEAD_TAG_BYTES);
-    size_t size = frame_aad(out, MAC_AT, place, aad);
+    size_t size = frame_aad(out, MAC_AT, position, aad);
     int status =
         sr_aead_encrypt(aead, SR_DOMAIN_FRAME, frame->counter, aad, size, "", 0, out + MAC_AT, err);
     if (status != SR_OK) {
         return status;
     }
-    size = frame_aad(out, SR_RAFTLOG_FRAME_HEADER, place, aad);
+    size = frame_aad(out, SR_RAFTLOG_FRAME_HEADER, position, aad);
     status =
         sr_aead_encrypt(aead, SR_DOMAIN_FRAME, body_counter, aad, size, ciphertext, frame->body, ciphertext, err);
     if (status != SR_OK) {
@@ -233,18 +233,18 @@ int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_place place
     return SR_OK;
 }
 
-int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
+int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                                  const uint8_t *in, struct sr_raftlog_frame *ret,
                                  struct sr_err *err)
 {
-    uint8_t aad[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES];
+    uint8_t aad[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES];
     uint8_t none;
     uint64_t counter = sr_get_u64(in + 32);
 
     if (sr_get_u32(in) != SR_RAFTLOG_FRAME_MAGIC) {
         return sr_err_set(err, SR_CORRUPT, "no frame begins here");
     }
-    size_t size = frame_aad(in, MAC_AT, place, aad);
+    size_t size = frame_aad(in, MAC_AT, position, aad);
     int status = sr_aead_decrypt(aead, SR_DOMAIN_FRAME, counter, aad, size, in + MAC_AT, 0, &none, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "frame header");
@@ -263,11 +263,11 @@ int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_plac
     return SR_OK;
 }
 
-int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
+int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                           const struct sr_raftlog_frame *frame, uint8_t *bytes,
                           uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err)
 {
-    uint8_t aad[SR_RAFTLOG_FRAME_HEADER + PLACE_BYTES];
+    uint8_t aad[SR_RAFTLOG_FRAME_HEADER + POSITION_BYTES];
     uint8_t *ciphertext = bytes + SR_RAFTLOG_FRAME_HEADER;
     size_t total = sr_raftlog_frame_bytes(frame->body);
     size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_AEAD_TAG_BYTES;
@@ -277,7 +277,7 @@ int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_place place
         return sr_err_set(err, SR_CORRUPT, "the end of the frame is damaged");
     }
     memcpy(ret_tag, ciphertext + frame->body, SR_AEAD_TAG_BYTES);
-    size_t size = frame_aad(bytes, SR_RAFTLOG_FRAME_HEADER, place, aad);
+    size_t size = frame_aad(bytes, SR_RAFTLOG_FRAME_HEADER, position, aad);
     return sr_aead_decrypt(aead, SR_DOMAIN_FRAME, frame->counter + 1, aad, size, ciphertext, frame->body,
                      ciphertext, err);
 }

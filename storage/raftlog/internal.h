@@ -94,7 +94,7 @@ struct sr_raftlog_frame {
 };
 
 /* Where a frame is. The frame's authentication covers this. */
-struct sr_raftlog_place {
+struct sr_raftlog_frame_pos {
     uint64_t number;
     uint64_t offset;
 };
@@ -105,16 +105,16 @@ size_t sr_raftlog_frame_bytes(size_t body);
 size_t sr_raftlog_body_bytes(size_t entries);
 /* Pad @entries to frame->body bytes and encrypt them to @out, which takes sr_raftlog_frame_bytes.
  * Uses two counter values. @ret_tag gets the new chain value. */
-int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_place place,
+int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                           struct sr_raftlog_frame *frame, struct sr_bytes entries, uint8_t *out,
                           uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
 /* Check only the header, which is in the first sector of a frame. */
-int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
+int sr_raftlog_frame_header_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                                  const uint8_t *in, struct sr_raftlog_frame *ret,
                                  struct sr_err *err);
 /* Check and decrypt the rest of a frame in place. The body then starts at
  * SR_RAFTLOG_FRAME_HEADER. */
-int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_place place,
+int sr_raftlog_frame_decrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos position,
                           const struct sr_raftlog_frame *frame, uint8_t *bytes,
                           uint8_t ret_tag[SR_AEAD_TAG_BYTES], struct sr_err *err);
 /* Read the next entry of a body. At the end of the body it marks the reader as failed. */

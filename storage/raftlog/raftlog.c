@@ -126,10 +126,10 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
         }
     }
     sr_check(writer->end % SR_RAFTLOG_SECTOR == 0 && bytes <= writer->size - writer->end);
-    struct sr_raftlog_place place = {.number = writer->number, .offset = writer->end};
+    struct sr_raftlog_frame_pos position = {.number = writer->number, .offset = writer->end};
     uint8_t *ciphertext = sr_raftlog_aligned(&log->frame, bytes);
     memcpy(frame->before, writer->tag, sizeof(frame->before));
-    status = sr_raftlog_frame_encrypt(writer->aead, place, frame, entries, ciphertext, tag, err);
+    status = sr_raftlog_frame_encrypt(writer->aead, position, frame, entries, ciphertext, tag, err);
     if (status != SR_OK) {
         return status;
     }

@@ -19,13 +19,13 @@
 #define KEPT_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
 /* Where an entry is. It is a copy, because the index may change meanwhile. */
-struct where {
+struct location {
     uint64_t number;
     uint64_t offset;
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
 };
 
-static bool locate(struct sr_raftlog *log, uint64_t entry, struct where *ret)
+static bool locate(struct sr_raftlog *log, uint64_t entry, struct location *ret)
 {
     const struct sr_raftlog_segment *segment = NULL;
     sr_raftlog_lock(&log->index_mutex);
@@ -51,24 +51,24 @@ static void forget_segment(struct sr_raftlog_reader *reader)
     reader->offset = 0;
 }
 
-static int open_segment(struct sr_raftlog *log, const struct where *where, struct sr_err *err)
+static int open_segment(struct sr_raftlog *log, const struct location *location, struct sr_err *err)
 {
     struct sr_raftlog_reader *reader = &log->reader;
     char name[SR_RAFTLOG_NAME_BYTES];
 
-    if (reader->number == where->number) {
+    if (reader->number == location->number) {
         return SR_OK;
     }
     forget_segment(reader);
-    sr_raftlog_segment_name(where->number, name);
+    sr_raftlog_segment_name(location->number, name);
     reader->fd = openat(log->dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (reader->fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "open %s", name);
     }
-    int status = sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_SEGMENT, where->preamble,
+    int status = sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_SEGMENT, location->preamble,
                                        &reader->aead, err);
     if (status == SR_OK) {
-        reader->number = where->number;
+        reader->number = location->number;
     } else {
         forget_segment(reader);
     }
@@ -88,7 +88,7 @@ static int read_exactly(int fd, uint8_t *data, size_t size, uint64_t offset, str
 static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *err)
 {
     struct sr_raftlog_reader *reader = &log->reader;
-    struct sr_raftlog_place place = {.number = reader->number, .offset = offset};
+    struct sr_raftlog_frame_pos position = {.number = reader->number, .offset = offset};
     uint8_t tag[SR_AEAD_TAG_BYTES];
 
     if (reader->offset == offset) {
@@ -102,7 +102,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
     uint8_t *bytes = sr_buf_extend(&reader->bytes, SR_RAFTLOG_SECTOR);
     int status = read_exactly(reader->fd, bytes, SR_RAFTLOG_SECTOR, offset, err);
     if (status == SR_OK) {
-        status = sr_raftlog_frame_header_decrypt(reader->aead, place, bytes, &reader->frame, err);
+        status = sr_raftlog_frame_header_decrypt(reader->aead, position, bytes, &reader->frame, err);
     }
     if (status != SR_OK) {
         return status;
@@ -114,7 +114,7 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
                               offset + SR_RAFTLOG_SECTOR, err);
     }
     if (status == SR_OK) {
-        status = sr_raftlog_frame_decrypt(reader->aead, place, &reader->frame, reader->bytes.data,
+        status = sr_raftlog_frame_decrypt(reader->aead, position, &reader->frame, reader->bytes.data,
                                        tag, err);
     }
     if (status == SR_OK) {
@@ -158,7 +158,7 @@ static int pick(struct sr_raftlog_reader *cached, uint64_t index, struct sr_buf 
 int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scratch,
                     struct sr_raftlog_entry *ret_entry, struct sr_err *err)
 {
-    struct where where;
+    struct location location;
     int status = sr_raftlog_usable(log, err);
     if (status == SR_OK) {
         status = sr_raftlog_old_reach(log, index, err);
@@ -166,20 +166,20 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
     if (status != SR_OK) {
         return status;
     }
-    if (!locate(log, index, &where)) {
+    if (!locate(log, index, &location)) {
         return sr_err_set(err, SR_NOT_FOUND, "entry %llu is not in the log",
                           (unsigned long long)index);
     }
     sr_raftlog_lock(&log->reader.mutex);
-    status = open_segment(log, &where, err);
+    status = open_segment(log, &location, err);
     if (status == SR_OK) {
-        status = load_frame(log, where.offset, err);
+        status = load_frame(log, location.offset, err);
     }
     if (status == SR_OK) {
         status = pick(&log->reader, index, scratch, ret_entry, err);
     }
     sr_raftlog_unlock(&log->reader.mutex);
-    if (status == SR_NOT_FOUND && locate(log, index, &where)) {
+    if (status == SR_NOT_FOUND && locate(log, index, &location)) {
         /* The segment was not released meanwhile, yet its file is gone. */
         status = sr_err_set(err, SR_CORRUPT, "the segment is missing");
     }
@@ -187,7 +187,7 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
         return status;
     }
     sr_err_prefix(err, "read entry %llu: segment %llu: frame at %llu", (unsigned long long)index,
-                  (unsigned long long)where.number, (unsigned long long)where.offset);
+                  (unsigned long long)location.number, (unsigned long long)location.offset);
     return status == SR_IO ? sr_raftlog_fail(log, err) : status;
 }
 

@@ -94,9 +94,9 @@ static int decrypt_header(struct scan *scan, struct sr_raftlog_segment_header *r
     return status;
 }
 
-static struct sr_raftlog_place place_of(const struct scan *scan, uint64_t offset)
+static struct sr_raftlog_frame_pos position_of(const struct scan *scan, uint64_t offset)
 {
-    return (struct sr_raftlog_place){.number = scan->number, .offset = offset};
+    return (struct sr_raftlog_frame_pos){.number = scan->number, .offset = offset};
 }
 
 static bool rest_is_zero(const struct scan *scan, uint64_t offset)
@@ -123,7 +123,7 @@ static bool header_never_written(const struct scan *scan, uint64_t offset)
     for (uint64_t at = offset + SR_RAFTLOG_SECTOR; at + SR_RAFTLOG_SECTOR <= scan->size;
          at += SR_RAFTLOG_SECTOR) {
         if (sr_get_u32(scan->bytes + at) == SR_RAFTLOG_FRAME_MAGIC &&
-            sr_raftlog_frame_header_decrypt(scan->aead, place_of(scan, at), scan->bytes + at, &frame,
+            sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, at), scan->bytes + at, &frame,
                                          NULL) == SR_OK) {
             return false;
         }
@@ -202,7 +202,7 @@ static int scan_body(struct scan *scan, struct sr_raftlog_scan *found,
         return SR_OK;
     }
     int status =
-        sr_raftlog_frame_decrypt(scan->aead, place_of(scan, found->end), frame, bytes, tag, err);
+        sr_raftlog_frame_decrypt(scan->aead, position_of(scan, found->end), frame, bytes, tag, err);
     if (status == SR_OK) {
         status = check_entries(frame, bytes + SR_RAFTLOG_FRAME_HEADER, &found->term_max, err);
     }
@@ -232,7 +232,7 @@ static int scan_frame(struct scan *scan, struct sr_raftlog_scan *found, bool new
         return SR_OK;
     }
     int status =
-        sr_raftlog_frame_header_decrypt(scan->aead, place_of(scan, found->end), sector, &frame, err);
+        sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, found->end), sector, &frame, err);
     if (status != SR_OK) {
         return status;
     }

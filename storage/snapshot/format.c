@@ -248,13 +248,13 @@ int sr_snapshot_content_add(uint8_t content[SR_SNAPSHOT_HASH_BYTES], uint64_t nu
 
 void sr_snapshot_request_pack(const struct sr_remembered *item, struct sr_buf *chunk)
 {
-    size_t place;
+    size_t offset;
 
     sr_buf_append_u64(chunk, item->number);
     sr_buf_append_u32(chunk, 0);
-    place = chunk->size;
+    offset = chunk->size;
     sr_request_record_pack(item, chunk);
-    sr_put_u32(chunk->data + place - 4, (uint32_t)(chunk->size - place));
+    sr_put_u32(chunk->data + offset - 4, (uint32_t)(chunk->size - offset));
 }
 
 int sr_snapshot_request_read(struct sr_reader *reader, struct sr_remembered **ret,

@@ -88,7 +88,7 @@ enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
 enum sr_api_error sr_backup_set_test_result(struct sr_backup_draft *draft,
                                    const Strongroom__OffsiteProven *tested)
 {
-    size_t at = sr_backup_place_entry(draft, tested->target, tested->sequence);
+    size_t at = sr_backup_entry_position(draft, tested->target, tested->sequence);
     if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, tested->target) != 0 ||
         draft->entries[at]->sequence != tested->sequence ||
         draft->entries[at]->archive_id.len != tested->archive_id.len ||
@@ -121,7 +121,7 @@ enum sr_api_error sr_backup_set_missing(struct sr_backup_draft *draft,
         chain->since_revision = draft->changed ? missing->changes_until : chain->since_revision;
         return SR_API_NONE;
     }
-    size_t at = sr_backup_place_entry(draft, missing->target, missing->sequence);
+    size_t at = sr_backup_entry_position(draft, missing->target, missing->sequence);
     if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, missing->target) != 0 ||
         draft->entries[at]->sequence != missing->sequence) {
         return SR_API_BACKUP_NOT_FOUND;

@@ -82,7 +82,7 @@ static bool exceeds_target_limit(const struct sr_backup_draft *draft, const char
 
 static void add_chain(struct sr_backup_draft *draft, char *target, uint32_t kind)
 {
-    size_t at = sr_backup_place_chain(draft, target, kind);
+    size_t at = sr_backup_chain_position(draft, target, kind);
     sr_check(draft->catalog.n_chain < SR_BACKUP_CHAINS_MAX);
     memmove(&draft->chains[at + 1], &draft->chains[at],
             (draft->catalog.n_chain - at) * sizeof(draft->chains[0]));
@@ -143,7 +143,7 @@ static enum sr_api_error apply_claim(struct sr_backup_draft *draft,
     if (!is_valid_target(request->target) || !is_valid_kind(request->kind) || request->member_id == 0) {
         return SR_API_BACKUP_INVALID;
     }
-    size_t at = sr_backup_place_claim(draft, request->target, request->kind);
+    size_t at = sr_backup_claim_position(draft, request->target, request->kind);
     if (at < draft->catalog.n_claim &&
         sr_backup_compare(draft->claims[at]->target, draft->claims[at]->kind, request->target,
                           request->kind) == 0) {
@@ -210,7 +210,7 @@ static enum sr_api_error apply_prefix(struct sr_backup_draft *draft,
 static void add_entry(struct sr_backup_draft *draft, const Strongroom__OffsiteComplete *completion)
 {
     const Strongroom__OffsiteClaim *claim = &draft->claim;
-    size_t at = sr_backup_place_entry(draft, claim->target, claim->sequence);
+    size_t at = sr_backup_entry_position(draft, claim->target, claim->sequence);
     sr_check(draft->catalog.n_entry < SR_BACKUP_ENTRIES_MAX);
     memmove(&draft->entries[at + 1], &draft->entries[at],
             (draft->catalog.n_entry - at) * sizeof(draft->entries[0]));

@@ -49,7 +49,7 @@ int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint
     return order != 0 ? order : (kind > other_kind) - (kind < other_kind);
 }
 
-size_t sr_backup_place_claim(const struct sr_backup_draft *draft, const char *target, uint32_t kind)
+size_t sr_backup_claim_position(const struct sr_backup_draft *draft, const char *target, uint32_t kind)
 {
     size_t at = 0;
     while (at < draft->catalog.n_claim &&
@@ -60,7 +60,7 @@ size_t sr_backup_place_claim(const struct sr_backup_draft *draft, const char *ta
     return at;
 }
 
-size_t sr_backup_place_chain(const struct sr_backup_draft *draft, const char *target, uint32_t kind)
+size_t sr_backup_chain_position(const struct sr_backup_draft *draft, const char *target, uint32_t kind)
 {
     size_t at = 0;
     while (at < draft->catalog.n_chain &&
@@ -80,7 +80,7 @@ static bool has_chain(const struct sr_backup_draft *draft, size_t at, const char
 
 bool sr_backup_edit_chain(struct sr_backup_draft *draft, const char *target, uint32_t kind)
 {
-    size_t at = sr_backup_place_chain(draft, target, kind);
+    size_t at = sr_backup_chain_position(draft, target, kind);
     if (!has_chain(draft, at, target, kind)) {
         return false;
     }
@@ -89,7 +89,7 @@ bool sr_backup_edit_chain(struct sr_backup_draft *draft, const char *target, uin
     return true;
 }
 
-size_t sr_backup_place_entry(const struct sr_backup_draft *draft, const char *target,
+size_t sr_backup_entry_position(const struct sr_backup_draft *draft, const char *target,
                              uint64_t sequence)
 {
     size_t at = 0;

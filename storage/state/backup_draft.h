@@ -34,11 +34,11 @@ void sr_backup_draft_init(struct sr_backup_draft *draft, const Strongroom__Offsi
 /* By target, then by kind. */
 int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint32_t other_kind);
 /* The position of a claim, chain or entry, or the position where it would be inserted. */
-size_t sr_backup_place_claim(const struct sr_backup_draft *draft, const char *target,
+size_t sr_backup_claim_position(const struct sr_backup_draft *draft, const char *target,
                              uint32_t kind);
-size_t sr_backup_place_chain(const struct sr_backup_draft *draft, const char *target,
+size_t sr_backup_chain_position(const struct sr_backup_draft *draft, const char *target,
                              uint32_t kind);
-size_t sr_backup_place_entry(const struct sr_backup_draft *draft, const char *target,
+size_t sr_backup_entry_position(const struct sr_backup_draft *draft, const char *target,
                              uint64_t sequence);
 /* Copy the chain of @target and @kind to draft->chain, where it can be changed. False: there is
  * none. */

@@ -129,10 +129,10 @@ static int holds_in_interval(const Etcdserverpb__Compare *compare,
             status = holds_for(compare, view, key, &version, &holds, err);
         }
     }
-    if (status == SR_AGAIN && sr_scan_place(scan).size > 0) {
-        struct sr_bytes place = sr_scan_place(scan);
+    if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
+        struct sr_bytes position = sr_scan_position(scan);
         sr_buf_clear(&at->last);
-        sr_buf_append(&at->last, place.data, place.size);
+        sr_buf_append(&at->last, position.data, position.size);
     }
     sr_scan_close(scan);
     if (status != SR_OK && status != SR_NOT_FOUND) {

@@ -25,12 +25,12 @@ bool sr_feed_is_whole(const struct sr_view *view, int64_t revision)
     return sr_events_are_whole(view, revision);
 }
 
-struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_feed_place place,
+struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_event_position position,
                              const struct sr_interval *interval)
 {
     struct sr_feed *feed = sr_alloc(sizeof(*feed));
     feed->decrypted = (struct sr_buf){0};
-    sr_events_open(&feed->events, view, place.revision, place.sub, interval);
+    sr_events_open(&feed->events, view, position.revision, position.sub, interval);
     return feed;
 }
 
@@ -84,9 +84,9 @@ int sr_feed_next(struct sr_feed *feed, size_t *work, struct sr_feed_event *ret, 
     return status;
 }
 
-struct sr_feed_place sr_feed_place(const struct sr_feed *feed)
+struct sr_event_position sr_event_position(const struct sr_feed *feed)
 {
-    return (struct sr_feed_place){feed->events.revision, feed->events.sub};
+    return (struct sr_event_position){feed->events.revision, feed->events.sub};
 }
 
 /* Append the version of the current key before the event, if it may still be read. */

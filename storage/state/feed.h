@@ -26,7 +26,7 @@ struct sr_watch_metrics {
 struct sr_feed;
 
 /* Where a feed goes on: at the first event at or after (revision, sub). */
-struct sr_feed_place {
+struct sr_event_position {
     int64_t revision;
     uint32_t sub;                      /* 0: at the beginning of the revision */
 } __attribute__((packed, aligned(4))); /* each watcher has one */
@@ -41,9 +41,9 @@ struct sr_feed_event {
 /* Whether @view has all events from @revision on. If not, they have been compacted. */
 bool sr_feed_is_whole(const struct sr_view *view, int64_t revision);
 
-/* Read from @place on; with @interval, only the events of its keys. The view and the bytes of the
+/* Read from @position on; with @interval, only the events of its keys. The view and the bytes of the
  * interval must stay valid until sr_feed_close. */
-struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_feed_place place,
+struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_event_position position,
                              const struct sr_interval *interval);
 void sr_feed_close(struct sr_feed *feed); /* before its view; NULL is fine */
 
@@ -51,7 +51,7 @@ void sr_feed_close(struct sr_feed *feed); /* before its view; NULL is fine */
  * none is left. SR_NOT_FOUND: the view has no more events. Anything else: the store has failed. */
 int sr_feed_next(struct sr_feed *feed, size_t *work, struct sr_feed_event *ret, struct sr_err *err);
 /* Where to go on: after the current event, or after all that was looked at. */
-struct sr_feed_place sr_feed_place(const struct sr_feed *feed);
+struct sr_event_position sr_event_position(const struct sr_feed *feed);
 
 /* Append the current event to @buf, as field 11 of a WatchResponse. With @with_previous, it has the
  * version that the event replaced, if there was one and it has not been compacted. */

@@ -274,10 +274,10 @@ static int scan_slice(struct sr_range *range, struct sr_view *view, struct sr_wo
             status = take_candidate(range, view, key, &version, work, ret_error, err);
         }
     }
-    if (status == SR_AGAIN && sr_scan_place(scan).size > 0) {
-        struct sr_bytes place = sr_scan_place(scan);
+    if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
+        struct sr_bytes position = sr_scan_position(scan);
         sr_buf_clear(&range->last);
-        sr_buf_append(&range->last, place.data, place.size);
+        sr_buf_append(&range->last, position.data, position.size);
     }
     sr_scan_close(scan);
     if (status == SR_NOT_FOUND) {

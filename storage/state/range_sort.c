@@ -21,7 +21,7 @@
 
 struct item {
     int64_t number; /* what it is sorted by, unless by key or value */
-    uint64_t place; /* in key order */
+    uint64_t position; /* in key order */
     uint32_t key_size;
     uint32_t value_size; /* kept only for sorting by it */
     uint8_t bytes[];     /* key, value */
@@ -114,10 +114,10 @@ static int compare_items(const void *left, const void *right, void *arg)
         order = sr_bytes_compare((struct sr_bytes){a->bytes + a->key_size, a->value_size},
                                  (struct sr_bytes){b->bytes + b->key_size, b->value_size});
     } else if (sorter->request->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY) {
-        order = (a->place > b->place) - (a->place < b->place);
+        order = (a->position > b->position) - (a->position < b->position);
     }
     if (order == 0) {
-        return (a->place > b->place) - (a->place < b->place);
+        return (a->position > b->position) - (a->position < b->position);
     }
     return sorter->descending ? -order : order;
 }
@@ -134,16 +134,16 @@ static void add_run(struct sr_range_sorter *sorter, struct item **items, size_t 
     sorter->run_items += count;
 }
 
-static struct item **head(const struct sr_range_sorter *sorter, size_t place)
+static struct item **head(const struct sr_range_sorter *sorter, size_t position)
 {
-    return &sorter->runs[place].items[sorter->runs[place].taken];
+    return &sorter->runs[position].items[sorter->runs[position].taken];
 }
 
-/* Restore the heap: move the run at @place down until the first run has the smallest item again. */
-static void sink(struct sr_range_sorter *sorter, size_t place)
+/* Restore the heap: move the run at @position down until the first run has the smallest item again. */
+static void sink(struct sr_range_sorter *sorter, size_t position)
 {
     for (;;) {
-        size_t child = 2 * place + 1;
+        size_t child = 2 * position + 1;
         if (child >= sorter->run_count) {
             return;
         }
@@ -151,20 +151,20 @@ static void sink(struct sr_range_sorter *sorter, size_t place)
             compare_items(head(sorter, child + 1), head(sorter, child), sorter) < 0) {
             child++;
         }
-        if (compare_items(head(sorter, place), head(sorter, child), sorter) < 0) {
+        if (compare_items(head(sorter, position), head(sorter, child), sorter) < 0) {
             return;
         }
-        struct run moved = sorter->runs[place];
-        sorter->runs[place] = sorter->runs[child];
+        struct run moved = sorter->runs[position];
+        sorter->runs[position] = sorter->runs[child];
         sorter->runs[child] = moved;
-        place = child;
+        position = child;
     }
 }
 
 static void make_heap(struct sr_range_sorter *sorter)
 {
-    for (size_t place = sorter->run_count / 2; place-- > 0;) {
-        sink(sorter, place);
+    for (size_t position = sorter->run_count / 2; position-- > 0;) {
+        sink(sorter, position);
     }
 }
 
@@ -245,7 +245,7 @@ int sr_range_sorter_add(struct sr_range_sorter *sorter, struct sr_view *view, st
     }
     struct item *item = sr_alloc(sizeof(*item) + key.size + sorter->value.size);
     *item = (struct item){.number = number_of(sorter->request, version),
-                          .place = sorter->seen++,
+                          .position = sorter->seen++,
                           .key_size = (uint32_t)key.size,
                           .value_size = (uint32_t)sorter->value.size};
     memcpy(item->bytes, key.data, key.size);

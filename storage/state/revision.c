@@ -134,10 +134,10 @@ struct slice {
     } items[DELETE_SLICE_KEYS];
 };
 
-static struct sr_bytes slice_key(const struct slice *slice, size_t place)
+static struct sr_bytes slice_key(const struct slice *slice, size_t index)
 {
-    return (struct sr_bytes){slice->keys.data + slice->items[place].offset,
-                             slice->items[place].size};
+    return (struct sr_bytes){slice->keys.data + slice->items[index].offset,
+                             slice->items[index].size};
 }
 
 static void slice_add(struct slice *slice, struct sr_bytes key, const struct sr_version *version)

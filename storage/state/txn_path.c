@@ -93,10 +93,10 @@ static int count_names(const struct weighing *at, const struct sr_interval *inte
             sr_work_spend_value(at->work, &version);
         }
     }
-    if (status == SR_AGAIN && sr_scan_place(scan).size > 0) {
-        struct sr_bytes place = sr_scan_place(scan);
+    if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
+        struct sr_bytes position = sr_scan_position(scan);
         sr_buf_clear(&path->last);
-        sr_buf_append(&path->last, place.data, place.size);
+        sr_buf_append(&path->last, position.data, position.size);
     }
     sr_scan_close(scan);
     return status == SR_NOT_FOUND ? SR_OK : status;

@@ -193,9 +193,9 @@ static enum sr_api_error delete_role(Strongroom__UsersRecord *record, const char
     sr_users_remove(record->roles, record->n_roles--, at);
     for (size_t i = 0; i < record->n_users; i++) {
         Strongroom__UserRecord *user = record->users[i];
-        size_t place = sr_users_find_name(user->roles, user->n_roles, name, &found);
+        size_t role_at = sr_users_find_name(user->roles, user->n_roles, name, &found);
         if (found) {
-            sr_users_remove(user->roles, user->n_roles--, place);
+            sr_users_remove(user->roles, user->n_roles--, role_at);
         }
     }
     *ret_changed = true;

@@ -42,7 +42,7 @@ static int step(int parent, const char *part, bool make, int *ret_fd, struct sr_
     return *ret_fd >= 0 ? SR_OK : step_failed(parent, part, err);
 }
 
-int sr_file_enter(struct sr_target *target, const char *name, bool make, struct sr_file_place *ret,
+int sr_file_enter(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
                   struct sr_err *err)
 {
     char part[SR_TARGET_NAME_MAX + 1];
@@ -60,6 +60,6 @@ int sr_file_enter(struct sr_target *target, const char *name, bool make, struct 
         fd = next;
         name = slash + 1;
     }
-    *ret = (struct sr_file_place){.dir_fd = fd, .name = name};
+    *ret = (struct sr_file_location){.dir_fd = fd, .name = name};
     return status;
 }

@@ -96,37 +96,37 @@ int sr_file_put_write(struct sr_target_put *base, const void *data, size_t size,
 
 /* Not every file system supports renameat2. Without it, a file that somebody else puts at the same
  * moment is replaced. */
-static int move_to(const struct file_put *put, const struct sr_file_place *place)
+static int move_to(const struct file_put *put, const struct sr_file_location *location)
 {
     if (!put->base.options.replace) {
-        if (renameat2(AT_FDCWD, put->incoming, place->dir_fd, place->name, RENAME_NOREPLACE) == 0) {
+        if (renameat2(AT_FDCWD, put->incoming, location->dir_fd, location->name, RENAME_NOREPLACE) == 0) {
             return 0;
         }
         if (errno != EINVAL && errno != ENOSYS && errno != ENOTSUP) {
             return -1;
         }
     }
-    return renameat(AT_FDCWD, put->incoming, place->dir_fd, place->name);
+    return renameat(AT_FDCWD, put->incoming, location->dir_fd, location->name);
 }
 
 static int publish_file(struct file_put *put, struct sr_err *err)
 {
-    struct sr_file_place place;
+    struct sr_file_location location;
     if (fsync(put->fd) != 0) {
         return sr_file_fail(err, "sync");
     }
-    int status = sr_file_enter(put->base.target, put->base.name, true, &place, err);
+    int status = sr_file_enter(put->base.target, put->base.name, true, &location, err);
     if (status != SR_OK) {
         return status;
     }
-    if (move_to(put, &place) != 0) {
+    if (move_to(put, &location) != 0) {
         status = errno == EEXIST ? sr_err_set(err, SR_EXISTS, "there is an object of that name")
                                  : sr_file_fail(err, "move it into place");
     } else {
         put->incoming[0] = 0;
-        status = sr_file_sync(place.dir_fd, err);
+        status = sr_file_sync(location.dir_fd, err);
     }
-    close(place.dir_fd);
+    close(location.dir_fd);
     return status;
 }
 

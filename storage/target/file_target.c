@@ -142,14 +142,14 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
 static int file_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
                     sr_target_take_cb take, void *arg, struct sr_err *err)
 {
-    struct sr_file_place place;
+    struct sr_file_location location;
     struct stat info;
-    int status = sr_file_enter(target, name, false, &place, err);
+    int status = sr_file_enter(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
-    int fd = openat(place.dir_fd, place.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
-    close(place.dir_fd);
+    int fd = openat(location.dir_fd, location.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
+    close(location.dir_fd);
     if (fd < 0 || fstat(fd, &info) != 0) {
         status = sr_file_fail(err, "open");
     }
@@ -170,16 +170,16 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
 static int file_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
                      struct sr_err *err)
 {
-    struct sr_file_place place;
+    struct sr_file_location location;
     struct stat info;
-    int status = sr_file_enter(target, name, false, &place, err);
+    int status = sr_file_enter(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
-    if (fstatat(place.dir_fd, place.name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
+    if (fstatat(location.dir_fd, location.name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
         status = sr_file_fail(err, "look for it");
     }
-    close(place.dir_fd);
+    close(location.dir_fd);
     if (status != SR_OK) {
         return status;
     }
@@ -218,14 +218,14 @@ static int file_list(struct sr_target *target, const char *prefix, sr_target_eac
 
 static int file_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
-    struct sr_file_place place;
-    int status = sr_file_enter(target, name, false, &place, err);
+    struct sr_file_location location;
+    int status = sr_file_enter(target, name, false, &location, err);
     if (status != SR_OK) {
         return status;
     }
-    status = unlinkat(place.dir_fd, place.name, 0) == 0 ? sr_file_sync(place.dir_fd, err)
+    status = unlinkat(location.dir_fd, location.name, 0) == 0 ? sr_file_sync(location.dir_fd, err)
                                                         : sr_file_fail(err, "remove the file");
-    close(place.dir_fd);
+    close(location.dir_fd);
     return status;
 }
 

@@ -44,13 +44,13 @@ int sr_file_path(const struct sr_target *target, const char *name, char out[PATH
 int sr_file_is_directory(const char *path, struct sr_err *err);
 
 /* Where an object is: an open directory, and the object's name in it. */
-struct sr_file_place {
+struct sr_file_location {
     int dir_fd; /* the caller's to close */
     const char *name;
 };
 /* Open the directory of @name; @ret points into @name. With @make, missing directories are created.
  * SR_REJECTED: there is a symbolic link on the way. */
-int sr_file_enter(struct sr_target *target, const char *name, bool make, struct sr_file_place *ret,
+int sr_file_enter(struct sr_target *target, const char *name, bool make, struct sr_file_location *ret,
                   struct sr_err *err);
 /* Sync the directory @fd. */
 int sr_file_sync(int fd, struct sr_err *err);

@@ -159,7 +159,7 @@ static void put_frames(const uint8_t *data, size_t size)
             break;
         }
         memcpy(frame.before, tag, sizeof(tag));
-        sr_check(sr_raftlog_frame_encrypt(sealer, (struct sr_raftlog_place){header.number, offset},
+        sr_check(sr_raftlog_frame_encrypt(sealer, (struct sr_raftlog_frame_pos){header.number, offset},
                                        &frame, bytes, file.data + offset, tag, &err) == SR_OK);
         offset += sr_raftlog_frame_bytes(frame.body);
     }

@@ -107,7 +107,7 @@ bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read)
     if (read->lease_count > 0 && count + read->lease_count > SR_LEASES_ASKED_MAX) {
         return false;
     }
-    read->place = ids->size / sizeof(int64_t);
+    read->position = ids->size / sizeof(int64_t);
     for (size_t i = 0; i < read->lease_count; i++) {
         sr_buf_append(ids, &read->leases[i].id, sizeof(int64_t));
     }
@@ -125,7 +125,7 @@ void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndex
 {
     for (size_t i = 0; i < read->lease_count; i++) {
         const uint64_t *left_ms = read->renews ? reply->renewed : reply->looked;
-        read->leases[i].left_ms = left_ms[read->place + i];
+        read->leases[i].left_ms = left_ms[read->position + i];
     }
 }
 

@@ -24,7 +24,7 @@ static int set_up(void **state)
     (void)state;
     memset(&guests, 0, sizeof(guests));
     memset(visitors, 0, sizeof(visitors));
-    guests.places = PLACES;
+    guests.slots = PLACES;
     address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x7f000001)};
     listener = socket(AF_INET, SOCK_STREAM, 0);
     return bind(listener, (struct sockaddr *)&address, size) != 0 || listen(listener, 32) != 0 ||

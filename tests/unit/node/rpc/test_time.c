@@ -57,7 +57,7 @@ static int setup(void **state)
     rpc.acceptor.reserve_fd = -1;
     assert_int_equal(rpc_loop_init(loop, &rpc, &err), SR_OK);
     loop->drain_reported = true;
-    loop->guests.places = 1;
+    loop->guests.slots = 1;
     rpc.connections_max = 1;
     rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     loop->handler = (struct sr_rpc_handler){

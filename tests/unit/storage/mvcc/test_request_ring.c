@@ -84,7 +84,7 @@ static void a_name_that_the_former_ring_forgot_can_come_again(void **state)
     while (requests->first < requests->next) {
         sr_request_ring_forget(requests);
     }
-    assert_null(requests->former.places);
+    assert_null(requests->former.slots);
     sr_request_ring_begin(requests, 5);
     add(requests, 1000);
     assert_int_equal(number_of(requests, 1000), 5);

@@ -39,7 +39,7 @@ static const char *events(struct fixture *fixture)
     size_t work = SIZE_MAX;
     size_t size = 0;
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    struct sr_feed *feed = sr_feed_open(view, (struct sr_feed_place){1, 0}, NULL);
+    struct sr_feed *feed = sr_feed_open(view, (struct sr_event_position){1, 0}, NULL);
     while (sr_feed_next(feed, &work, &event, &err) == SR_OK) {
         size += (size_t)snprintf(text + size, sizeof(text) - size, "%c%.*s@%d ",
                                  event.is_delete ? '-' : '+', (int)event.key.size, event.key.data,
