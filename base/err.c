@@ -96,8 +96,8 @@ int sr_err_prefix(struct sr_err *err, const char *format, ...)
     size_t used = length < 0 ? 0 : (size_t)length;
     const char *const parts[] = {": ", err->text};
     for (size_t i = 0; i < 2 && used < sizeof(whole) - 1; i++) {
-        size_t room = sizeof(whole) - 1 - used;
-        size_t size = strnlen(parts[i], room);
+        size_t space = sizeof(whole) - 1 - used;
+        size_t size = strnlen(parts[i], space);
         memcpy(whole + used, parts[i], size);
         used += size;
         whole[used] = '\0';

@@ -20,7 +20,7 @@ struct text {
     size_t used;
 };
 
-static bool has_room(const struct sr_log_line *line, size_t size)
+static bool has_space(const struct sr_log_line *line, size_t size)
 {
     return line->used + size <= sizeof(line->text) - TAIL_BYTES;
 }
@@ -40,7 +40,7 @@ static void put_escaped(struct sr_log_line *line, const char *text)
         size_t size = sr_utf8_size(text);
         char pair[2] = {'\\', *text};
         bool is_special = *text == '"' || *text == '\\';
-        if (!has_room(line, size + 1)) {
+        if (!has_space(line, size + 1)) {
             return;
         }
         if (is_special) {
@@ -65,7 +65,7 @@ void sr_log_line_put(struct sr_log_line *line, const char *key, const char *valu
 {
     bool json = line->format == SR_LOG_JSON;
     bool first = line->used == (json ? 1 : 0);
-    if (!has_room(line, strlen(key) + 8)) {
+    if (!has_space(line, strlen(key) + 8)) {
         return;
     }
     quoted = quoted || json || !is_plain(value);
@@ -128,13 +128,13 @@ static const char *convert(struct text *value, const char *at, va_list *args)
     }
     memcpy(spec, at, size);
     spec[size] = '\0';
-    size_t room = sizeof(value->data) - value->used;
+    size_t space = sizeof(value->data) - value->used;
     va_list copy;
     va_copy(copy, *args);
-    int made = vsnprintf(value->data + value->used, room, spec, copy);
+    int made = vsnprintf(value->data + value->used, space, spec, copy);
     va_end(copy);
     skip_argument(spec, size, args);
-    value->used += made < 0 ? 0 : (size_t)made < room ? (size_t)made : room - 1;
+    value->used += made < 0 ? 0 : (size_t)made < space ? (size_t)made : space - 1;
     return at + size;
 }
 

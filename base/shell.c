@@ -68,7 +68,7 @@ static int check_deadline(uint64_t deadline_ns, const atomic_bool *cancelled, st
 }
 
 static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelled, char *text,
-                       size_t room, size_t *ret_size, struct sr_err *err)
+                       size_t capacity, size_t *ret_size, struct sr_err *err)
 {
     size_t size = 0;
     for (;;) {
@@ -80,7 +80,7 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
         if (poll(&wait, 1, NAP_MS) <= 0) {
             continue;
         }
-        ssize_t got = read(fd, text + size, room - size);
+        ssize_t got = read(fd, text + size, capacity - size);
         if (got < 0 && errno == EINTR) {
             continue;
         }
@@ -89,7 +89,7 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *cancelle
             return SR_OK;
         }
         size += (size_t)got;
-        if (size == room) {
+        if (size == capacity) {
             return sr_err_set(err, SR_LIMIT, "the command prints too much");
         }
     }
@@ -125,7 +125,7 @@ static int reap(pid_t child, int status, uint64_t deadline_ns, const atomic_bool
     return SR_OK;
 }
 
-int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, size_t room,
+int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, size_t capacity,
                  size_t *ret_size, struct sr_err *err)
 {
     uint64_t deadline_ns = sr_clock_monotonic_ns() + TIMEOUT_NS;
@@ -138,7 +138,7 @@ int sr_shell_run(const char *command, const atomic_bool *cancelled, char *text, 
     int status = spawn(command, ends[1], &child, err);
     close(ends[1]);
     if (status == SR_OK) {
-        status = read_output(ends[0], deadline_ns, cancelled, text, room, ret_size, err);
+        status = read_output(ends[0], deadline_ns, cancelled, text, capacity, ret_size, err);
         status = reap(child, status, deadline_ns, cancelled, err);
     }
     close(ends[0]);

@@ -66,9 +66,9 @@ static struct help_part *take_line(struct help *help, struct help_part *part, co
         part = begin_part(help, indent == 0 ? HELP_TEXT : HELP_EXAMPLE);
     }
     size_t used = strlen(part->text);
-    size_t room = sizeof(part->text) - used;
-    int size = snprintf(part->text + used, room, "%s%s", used > 0 ? " " : "", line);
-    sr_check((size_t)size < room);
+    size_t capacity = sizeof(part->text) - used;
+    int size = snprintf(part->text + used, capacity, "%s%s", used > 0 ? " " : "", line);
+    sr_check((size_t)size < capacity);
     return part;
 }
 

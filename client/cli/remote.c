@@ -73,9 +73,9 @@ static bool add_endpoint(struct sr_remote *remote, const char *text, size_t size
     while (size > 0 && text[size - 1] == '/') {
         size--;
     }
-    size_t room = sizeof(scheme) + size;
-    char *endpoint = sr_alloc(room);
-    snprintf(endpoint, room, "%s%.*s", prefix, (int)size, text);
+    size_t capacity = sizeof(scheme) + size;
+    char *endpoint = sr_alloc(capacity);
+    snprintf(endpoint, capacity, "%s%.*s", prefix, (int)size, text);
     remote->endpoints[remote->endpoint_count++] = endpoint;
     return true;
 }

@@ -90,10 +90,10 @@ static void run_until(struct import *import, size_t under_way)
 static void import_file(struct import *import, FILE *file)
 {
     char *text = NULL;
-    size_t room = 0;
+    size_t capacity = 0;
     size_t line = 1;
     ssize_t size;
-    while (!import->has_failed && (size = getline(&text, &room, file)) > 0) {
+    while (!import->has_failed && (size = getline(&text, &capacity, file)) > 0) {
         begin_put(import, line++, text, (size_t)size - (text[size - 1] == '\n'));
         run_until(import, UNDER_WAY_MAX - 1);
     }

@@ -91,7 +91,7 @@ static void apply_change(struct call *chore, const struct strongroom_record *rec
     struct strongroom_record *copy = copy_record(sr_try_alloc(size_of(record)), record);
     if (copy == NULL || tsearch(copy, &cache->tree, compare_records) == NULL) {
         sr_free(copy);
-        call_lacks_memory(chore);
+        call_fail_no_memory(chore);
         return;
     }
     cache->count++;
@@ -258,7 +258,7 @@ static struct strongroom_cache *new_cache(struct call *call, struct strongroom_b
     struct call *chore = cache == NULL ? NULL : call_new(client, cache);
     if (chore == NULL) {
         sr_free(cache);
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return NULL;
     }
     *cache = (struct strongroom_cache){

@@ -143,7 +143,7 @@ void call_fail(struct call *call, enum strongroom_code code, const char *format,
     call->result.code = call->maybe_done || call->is_repeat ? STRONGROOM_OUTCOME_UNKNOWN : code;
 }
 
-void call_lacks_memory(struct call *call)
+void call_fail_no_memory(struct call *call)
 {
     call_fail(call, STRONGROOM_NO_MEMORY, "out of memory");
 }
@@ -152,7 +152,7 @@ void *call_alloc(struct call *call, struct sr_arena *arena, size_t size)
 {
     void *memory = sr_arena_alloc(arena, size);
     if (memory == NULL) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return NULL;
     }
     return memset(memory, 0, size);
@@ -225,7 +225,7 @@ static uint8_t *enqueue(struct call *call, const struct method *method, unsigned
         return NULL;
     }
     if (!sr_buf_try_reserve(&call->request, GRPC_PREFIX_BYTES + size)) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return NULL;
     }
     call_make_sendable(call);
@@ -238,19 +238,19 @@ static uint8_t *enqueue(struct call *call, const struct method *method, unsigned
 void call_send(struct call *call, const struct method *method, unsigned traits,
                const ProtobufCMessage *request, call_step *then)
 {
-    uint8_t *room =
+    uint8_t *body =
         enqueue(call, method, traits, protobuf_c_message_get_packed_size(request), then);
-    if (room != NULL) {
-        protobuf_c_message_pack(request, room);
+    if (body != NULL) {
+        protobuf_c_message_pack(request, body);
     }
 }
 
 void call_send_packed(struct call *call, const struct method *method, unsigned traits,
                       struct strongroom_bytes request, call_step *then)
 {
-    uint8_t *room = enqueue(call, method, traits, request.size, then);
-    if (room != NULL && request.size > 0) {
-        memcpy(room, request.data, request.size);
+    uint8_t *body = enqueue(call, method, traits, request.size, then);
+    if (body != NULL && request.size > 0) {
+        memcpy(body, request.data, request.size);
     }
 }
 

@@ -171,7 +171,7 @@ void call_finish(struct call *call);
 /* Give it an error, and make it ready unless it is held. The arguments may point to its message. */
 void call_fail(struct call *call, enum strongroom_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void call_lacks_memory(struct call *call);
+void call_fail_no_memory(struct call *call);
 /* Free it without another step. Not from its own step. NULL is fine. */
 void call_drop(struct call *call);
 /* Run the step of a call that is ready. True: it is finished. For a user's call this may give the

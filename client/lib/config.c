@@ -59,7 +59,7 @@ static int take_texts(struct strongroom *client, const struct strongroom_config 
         const char *field;
         const char *value;
         char *to;
-        size_t room;
+        size_t capacity;
     } texts[] = {
         TEXT(ca, "CACERT", paths->of[PEM_CA]),
         TEXT(certificate, "CERT", paths->of[PEM_CERTIFICATE]),
@@ -69,9 +69,9 @@ static int take_texts(struct strongroom *client, const struct strongroom_config 
         TEXT(zone, "ZONE", client->zone),
     };
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        if (memccpy(texts[i].to, texts[i].value, 0, texts[i].room) == NULL) {
+        if (memccpy(texts[i].to, texts[i].value, 0, texts[i].capacity) == NULL) {
             return sr_err_set(err, SR_INVALID, "%s: longer than %zu bytes", texts[i].field,
-                              texts[i].room - 1);
+                              texts[i].capacity - 1);
         }
     }
     if ((paths->of[PEM_CERTIFICATE][0] == 0) != (paths->of[PEM_KEY][0] == 0)) {

@@ -17,7 +17,7 @@
 
 static void note_queued(struct endpoint *endpoint, int error)
 {
-    endpoint->connection.lacks_memory |= error == NGHTTP2_ERR_NOMEM;
+    endpoint->connection.out_of_memory |= error == NGHTTP2_ERR_NOMEM;
     endpoint->client->has_work = true;
 }
 
@@ -91,14 +91,14 @@ static int gather_frames(struct connection *connection, struct sr_err *err)
 {
     while (connection->output.size < RECORD_BYTES) {
         const uint8_t *data = NULL;
-        ssize_t size = connection->lacks_memory
+        ssize_t size = connection->out_of_memory
                            ? NGHTTP2_ERR_NOMEM
                            : nghttp2_session_mem_send(connection->session, &data);
         if (size <= 0) {
             return size == 0 ? SR_OK
                              : sr_err_set(err, SR_IO, "HTTP/2: %s", nghttp2_strerror((int)size));
         }
-        connection->lacks_memory |= !sr_buf_try_append(&connection->output, data, (size_t)size);
+        connection->out_of_memory |= !sr_buf_try_append(&connection->output, data, (size_t)size);
     }
     return SR_OK;
 }
@@ -132,7 +132,7 @@ bool connection_takes_calls(const struct endpoint *endpoint)
            nghttp2_session_check_request_allowed(endpoint->connection.session);
 }
 
-bool connection_has_room(const struct endpoint *endpoint)
+bool connection_has_capacity(const struct endpoint *endpoint)
 {
     const struct connection *connection = &endpoint->connection;
     size_t most = nghttp2_session_get_remote_settings(connection->session,
@@ -142,7 +142,7 @@ bool connection_has_room(const struct endpoint *endpoint)
            connection->open_streams + 1 < most; /* one is the probe's */
 }
 
-static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t room,
+static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t capacity,
                             uint32_t *flags, nghttp2_data_source *source, void *arg)
 {
     (void)source;
@@ -152,7 +152,7 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream_id, uint8_t
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
     size_t left = call->request.size - call->attempt.sent_bytes;
-    size_t size = left < room ? left : room;
+    size_t size = left < capacity ? left : capacity;
     memcpy(out, call->request.data + call->attempt.sent_bytes, size);
     call->attempt.sent_bytes += size;
     *flags |= size == left ? NGHTTP2_DATA_FLAG_EOF : 0;
@@ -215,7 +215,7 @@ void connection_send(struct endpoint *endpoint, struct call *call)
     int32_t stream_id = submit_request(endpoint, call);
     note_queued(endpoint, stream_id);
     if (stream_id < 0) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return;
     }
     call->state = CALL_SENT;

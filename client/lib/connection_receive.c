@@ -67,7 +67,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     (void)flags;
     struct endpoint *endpoint = arg;
     struct call *call = nghttp2_session_get_stream_user_data(session, stream_id);
-    endpoint->connection.lacks_memory |= nghttp2_session_consume_connection(session, size) != 0;
+    endpoint->connection.out_of_memory |= nghttp2_session_consume_connection(session, size) != 0;
     if (call == NULL || call->attempt.http_status != 200) {
         return 0;
     }
@@ -76,7 +76,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     if (call->response_buf.size + size > GRPC_MESSAGE_BYTES_MAX) {
         call_fail(call, STRONGROOM_LIMIT, "the answer is larger than 256 MiB");
     } else if (!sr_buf_try_append(call->input, data, size)) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
     } else if (call_has(call, CALL_STREAM)) {
         call->on_data(call, size);
     } else {

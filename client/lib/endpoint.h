@@ -50,7 +50,7 @@ struct connection {
     struct sr_list calls; /* that are sent */
     size_t open_streams;  /* theirs, and those whose reset is not sent yet */
     bool has_unread;      /* TLS holds bytes that the last turn has left */
-    bool lacks_memory;    /* a frame could not be queued: the connection must end */
+    bool out_of_memory;    /* a frame could not be queued: the connection must end */
 };
 
 struct endpoint {
@@ -98,7 +98,7 @@ int connection_read(struct endpoint *endpoint, struct sr_err *err);
 int connection_write(struct endpoint *endpoint, struct sr_err *err);
 /* Whether it will ever take another call, and whether it does so now. */
 bool connection_takes_calls(const struct endpoint *endpoint);
-bool connection_has_room(const struct endpoint *endpoint);
+bool connection_has_capacity(const struct endpoint *endpoint);
 /* Begin an attempt of the queued @call. Without memory, the call fails. */
 void connection_send(struct endpoint *endpoint, struct call *call);
 /* Reset the stream of the sent @call, unless it has ended. */

@@ -104,7 +104,7 @@ bool keeper_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint64_
     struct call *chore = keeper == NULL ? NULL : call_new(client, keeper);
     if (chore == NULL) {
         sr_free(keeper);
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return false;
     }
     *keeper = (struct keeper){.lease = lease, .call = chore};

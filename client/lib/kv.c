@@ -27,7 +27,7 @@ bool kv_keys(struct call *call, struct sr_arena *arena, struct strongroom_bytes 
         return false;
     }
     if (!key_range_make(arena, key, options, ret)) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return false;
     }
     return true;

@@ -110,7 +110,7 @@ enum strongroom_code strongroom_lease_renew(struct strongroom *client, int64_t l
         call->cleanup = end_renewal;
         keeper_renew(call, lease, on_first_renewal);
     } else if (call != NULL) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
     }
     return call_run(client, call, ret);
 }

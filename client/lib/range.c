@@ -15,7 +15,7 @@ static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream"
 struct range {
     struct strongroom_stream stream;
     struct operation rest; /* asks for the next page */
-    size_t key_room;       /* of its key */
+    size_t key_capacity;       /* of its key */
     int64_t left;          /* records */
     bool has_begun;
     bool may_stream;
@@ -38,13 +38,13 @@ static void ask_for_rest(struct strongroom_stream *stream, struct call *feed)
 static bool go_past(struct range *range, struct call *reader, ProtobufCBinaryData last)
 {
     ProtobufCBinaryData *key = &range->rest.get.key;
-    if (last.len >= range->key_room) {
-        uint8_t *room = call_alloc(reader, &range->stream.arena, 2 * last.len + 1);
-        if (room == NULL) {
+    if (last.len >= range->key_capacity) {
+        uint8_t *buffer = call_alloc(reader, &range->stream.arena, 2 * last.len + 1);
+        if (buffer == NULL) {
             return false;
         }
-        key->data = room;
-        range->key_room = 2 * last.len + 1;
+        key->data = buffer;
+        range->key_capacity = 2 * last.len + 1;
     }
     memcpy(key->data, bytes_of(last).data, last.len);
     key->data[last.len] = 0;

@@ -232,7 +232,7 @@ static void begin_change(struct call *call, struct strongroom_bytes key, struct 
     sr_list_init(&change->link);
     change->last_mod_revision = -1;
     if (!make_tag(change)) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return;
     }
     call->tag = change->tag;

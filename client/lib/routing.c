@@ -106,7 +106,7 @@ static const char *trouble_of(const struct endpoint *endpoint)
            : !connection_takes_calls(endpoint)                ? "it is stopping"
            : endpoint->node.is_stuck                          ? "it has fallen behind"
            : is_cut_off(endpoint)                             ? "it has no leader"
-           : !connection_has_room(endpoint)                   ? "it takes no more calls at a time"
+           : !connection_has_capacity(endpoint)                   ? "it takes no more calls at a time"
                                                               : NULL;
 }
 
@@ -178,7 +178,7 @@ void routing_send(struct strongroom *client)
     while (!sr_list_is_empty(&client->sendable)) {
         struct call *call = call_of(client->sendable.next);
         struct endpoint *endpoint = choose(call);
-        bool lacks_token = client->login.is_awaited && !call_has(call, CALL_URGENT);
+        bool needs_token = client->login.is_awaited && !call_has(call, CALL_URGENT);
         bool may_be_replaced = client->replacement.suspected_ms != 0 && !call_has(call, CALL_LOGIN);
         if (client->replacement.is_replaced && !call_has(call, CALL_LOGIN)) {
             call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
@@ -190,11 +190,11 @@ void routing_send(struct strongroom *client)
                       "certificate");
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
-        } else if (lacks_token && client->login.rejection[0] != 0) {
+        } else if (needs_token && client->login.rejection[0] != 0) {
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
-        } else if (endpoint == NULL || lacks_token || may_be_replaced) {
+        } else if (endpoint == NULL || needs_token || may_be_replaced) {
             routing_delay(call, 1);
-        } else if (connection_has_room(endpoint)) {
+        } else if (connection_has_capacity(endpoint)) {
             send_to(endpoint, call);
         } else {
             return;

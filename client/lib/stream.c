@@ -26,7 +26,7 @@ void *stream_new(struct call *call, const struct stream_kind *kind)
     }
     struct strongroom_stream *stream = sr_try_zalloc(kind->size);
     if (stream == NULL) {
-        call_lacks_memory(call);
+        call_fail_no_memory(call);
         return NULL;
     }
     stream->kind = kind;
@@ -104,7 +104,7 @@ void stream_on_end(struct call *feed)
     memcpy(stream->url, feed->url, sizeof(stream->url));
     if (feed->result.code == STRONGROOM_NO_MEMORY && !call_has(feed, CALL_RAW)) {
         if (reader_of(stream) != NULL) { /* the next one asks again */
-            call_lacks_memory(reader_of(stream));
+            call_fail_no_memory(reader_of(stream));
         }
         return;
     }
@@ -156,7 +156,7 @@ static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
 }
 
 /* All whole messages are taken: let the server send more. */
-static void make_room(struct strongroom_stream *stream)
+static void release_input(struct strongroom_stream *stream)
 {
     if (stream->taken_bytes > 0) {
         sr_buf_consume(&stream->input, stream->taken_bytes);
@@ -190,13 +190,13 @@ static void pump(struct strongroom_stream *stream)
             stream->taken_bytes += GRPC_PREFIX_BYTES + packed.size;
         }
     }
-    make_room(stream);
+    release_input(stream);
     if (stream->end == STRONGROOM_END && stream->input.size > 0) {
         stream_end(stream, STRONGROOM_PROTOCOL, "the stream ends within a message");
     }
     if (stream->end == STRONGROOM_OK) {
         if (stream->feed == NULL && !begin_feed(stream) && reader != NULL) {
-            call_lacks_memory(reader);
+            call_fail_no_memory(reader);
         }
     } else if (reader != NULL) {
         reader->result.grpc_code = stream->grpc_code;

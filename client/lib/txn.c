@@ -10,7 +10,7 @@
 struct strongroom_txn {
     struct sr_arena arena;
     const char *mistake;
-    bool lacks_memory;
+    bool out_of_memory;
     bool writes;
     bool is_else; /* the branch that is being built */
     size_t condition_count;
@@ -50,7 +50,7 @@ static bool goes_on(struct strongroom_txn *txn, const char *mistake)
     if (txn != NULL && txn->mistake == NULL) {
         txn->mistake = mistake;
     }
-    return txn != NULL && txn->mistake == NULL && !txn->lacks_memory;
+    return txn != NULL && txn->mistake == NULL && !txn->out_of_memory;
 }
 
 /* Copy the keys of a new part, and return @size bytes for it. NULL: @txn has failed. */
@@ -63,8 +63,8 @@ static void *add_part(struct strongroom_txn *txn, size_t size, struct strongroom
         return NULL;
     }
     void *part = sr_arena_alloc(&txn->arena, size);
-    txn->lacks_memory = part == NULL || !key_range_make(&txn->arena, key, options, ret);
-    return txn->lacks_memory ? NULL : part;
+    txn->out_of_memory = part == NULL || !key_range_make(&txn->arena, key, options, ret);
+    return txn->out_of_memory ? NULL : part;
 }
 
 void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
@@ -92,7 +92,7 @@ void strongroom_txn_if_value(struct strongroom_txn *txn, struct strongroom_bytes
         Etcdserverpb__Compare *compare = txn->conditions[txn->condition_count - 1];
         compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
         compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
-        txn->lacks_memory = !binary_copy(&txn->arena, value, &compare->value);
+        txn->out_of_memory = !binary_copy(&txn->arena, value, &compare->value);
     }
 }
 
@@ -125,7 +125,7 @@ void strongroom_txn_put(struct strongroom_txn *txn, struct strongroom_bytes key,
     struct operation *put = add_part(txn, sizeof(*put), key, NULL, &range);
     if (put != NULL) {
         ProtobufCBinaryData copy;
-        txn->lacks_memory = !binary_copy(&txn->arena, value, &copy);
+        txn->out_of_memory = !binary_copy(&txn->arena, value, &copy);
         add_op(txn, operation_put(put, range.key, copy, options), options);
     }
 }
@@ -167,8 +167,8 @@ static void send_conditions(struct call *call, struct strongroom_txn *txn)
 
 static void send_txn(struct call *call, struct strongroom_txn *txn)
 {
-    if (txn == NULL || txn->lacks_memory) {
-        call_lacks_memory(call);
+    if (txn == NULL || txn->out_of_memory) {
+        call_fail_no_memory(call);
     } else if (txn->mistake != NULL) {
         call_fail(call, STRONGROOM_INVALID, "transaction: %s", txn->mistake);
     } else if (txn->condition_count > 0 && txn->op_counts[0] + txn->op_counts[1] == 0) {

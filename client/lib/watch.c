@@ -58,12 +58,12 @@ static void take_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *
                                     ? STRONGROOM_UNAUTHENTICATED
                                     : STRONGROOM_REJECTED;
     /* etcd 3.4 says "permission denied" of an old token, too. */
-    bool may_lack_token = has_old_token || (code != STRONGROOM_REJECTED && !watch->has_retried);
+    bool may_need_token = has_old_token || (code != STRONGROOM_REJECTED && !watch->has_retried);
     if (response->compact_revision != 0) {
         stream->end_revision = response->compact_revision;
         stream_end(stream, STRONGROOM_COMPACTED,
                    "a compaction has removed events that the watch had not got");
-    } else if (may_lack_token && login_again(stream->client, stream->login)) {
+    } else if (may_need_token && login_again(stream->client, stream->login)) {
         watch->has_retried = true;
         stream_restart(stream);
     } else {

@@ -273,7 +273,7 @@ bool service_audit_admits(struct sr_service *service, struct sr_call *call,
         return true;
     }
     /* The reserve of a full disk is for those who make room. */
-    enum sr_api_error error = (is_flagged ? service_audit_has_room(service, call)
+    enum sr_api_error error = (is_flagged ? api_audit_has_space(service, call)
                                           : service_audit_takes_read(service, call))
                                   ? service_audit_await(service, call, user, on_recorded)
                                   : SR_API_NO_SPACE;

@@ -71,7 +71,7 @@ void api_audit_rejected(struct sr_service *service, const struct sr_call *call, 
 
 /* Whether @call may make an entry. With full disks, all but administrators pay for it from a
  * budget. */
-bool service_audit_has_room(struct sr_service *service, const struct sr_call *call);
+bool api_audit_has_space(struct sr_service *service, const struct sr_call *call);
 /* Whether there is space for the entry of an audited read. While the audit log exceeds its size
  * budget, each client gets a small allowance, which this charges. */
 bool service_audit_takes_read(struct sr_service *service, const struct sr_call *call);

@@ -78,9 +78,9 @@ static bool charge_entry(struct sr_service *service, const struct sr_call *call,
     return true;
 }
 
-bool service_audit_has_room(struct sr_service *service, const struct sr_call *call)
+bool api_audit_has_space(struct sr_service *service, const struct sr_call *call)
 {
-    return !service_audit_is_on(service) || service_takes_puts(service) ||
+    return !service_audit_is_on(service) || api_accepts_puts(service) ||
            service_is_listed(service, call) ||
            (service->context->administrator_count == 0 &&
             service_permits_root(service, call) == SR_API_NONE) ||
@@ -89,7 +89,7 @@ bool service_audit_has_room(struct sr_service *service, const struct sr_call *ca
 
 bool service_audit_takes_read(struct sr_service *service, const struct sr_call *call)
 {
-    if (!service_takes_puts(service)) {
+    if (!api_accepts_puts(service)) {
         return false;
     }
     if (!sr_store_audit_is_over_budget(service->context->store) ||
@@ -108,7 +108,7 @@ static bool can_record(const struct sr_service *service)
 {
     struct sr_consensus_info info;
     sr_consensus_info(service->context->consensus, &info);
-    return info.leader != 0 && service_takes_puts(service);
+    return info.leader != 0 && api_accepts_puts(service);
 }
 
 void api_audit_rejected(struct sr_service *service, const struct sr_call *call, const char *user,

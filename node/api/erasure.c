@@ -85,7 +85,7 @@ static void propose_step(struct sr_service *service, struct sr_call *call,
     }
     /* Hiding writes a copy of the records. So does a cancellation, but that must stay possible. */
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE &&
-        config_of(service)->erasure.grace_period_ms > 0 && !service_takes_puts(service)) {
+        config_of(service)->erasure.grace_period_ms > 0 && !api_accepts_puts(service)) {
         sr_call_fail_api(call, SR_API_NO_SPACE);
         return;
     }

@@ -132,7 +132,7 @@ static void on_reply(struct sr_call *call, struct sr_buf *message)
     end_call(call, SR_GRPC_OK, "");
 }
 
-static bool has_room(struct sr_call *call)
+static bool has_space(struct sr_call *call)
 {
     return subrequest_of(call)->response.size < RESPONSE_BYTES_MAX;
 }
@@ -140,7 +140,7 @@ static bool has_room(struct sr_call *call)
 static bool on_send(struct sr_call *call, struct sr_buf *message)
 {
     struct api_subrequest *subrequest = subrequest_of(call);
-    if (!has_room(call)) {
+    if (!has_space(call)) {
         return false;
     }
     sr_buf_append_u32(&subrequest->response, (uint32_t)message->size);
@@ -180,7 +180,7 @@ static const struct sr_call_operations operations = {.reply = on_reply,
                                                      .read = on_read,
                                                      .gather = on_reserve,
                                                      .resume = on_resume,
-                                                     .has_room = has_room};
+                                                     .has_space = has_space};
 
 void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
                         const ProtobufCMessage *request, api_subrequest_step *step)

@@ -109,7 +109,7 @@ bool service_acts_at(const struct sr_service *service, unsigned level);
 /* Whether this node's disk has room for puts: in its database and in its log. */
 bool service_has_space(const struct sr_service_context *context);
 /* Whether, besides, the alarms say that more than half of the voters' disks have room. */
-bool service_takes_puts(const struct sr_service *service);
+bool api_accepts_puts(const struct sr_service *service);
 void service_put(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
 void service_compact(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message);
 /* Propose a delete that is valid, and was weighed if the node has little memory. */

@@ -16,7 +16,7 @@ void service_lease_grant(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_LEASES_LEVEL);
         return;
     }
-    if (!service_takes_puts(service) || request->ttl > SR_LEASE_TTL_MAX) {
+    if (!api_accepts_puts(service) || request->ttl > SR_LEASE_TTL_MAX) {
         sr_call_fail_api(call, request->ttl > SR_LEASE_TTL_MAX ? SR_API_LEASE_TTL_TOO_LARGE
                                                                : SR_API_NO_SPACE);
         return;

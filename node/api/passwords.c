@@ -209,7 +209,7 @@ void sr_passwords_free(struct sr_passwords *passwords)
 /* ---- From the loops ---- */
 
 /* The caller has the mutex. */
-static bool has_room(struct sr_passwords *passwords, const char *actor)
+static bool has_space(struct sr_passwords *passwords, const char *actor)
 {
     size_t of_one = 0;
     for (struct sr_list *at = passwords->waiting.next; at != &passwords->waiting; at = at->next) {
@@ -232,7 +232,7 @@ static bool add_task(struct sr_passwords *passwords, const struct sr_password_ca
     task->password = sr_secret_alloc(task->password_size + 1);
     memcpy(task->password, password, task->password_size);
     pthread_mutex_lock(&passwords->mutex);
-    bool taken = has_room(passwords, task->actor);
+    bool taken = has_space(passwords, task->actor);
     if (taken) {
         sr_list_append(&passwords->waiting, &task->all);
         passwords->waiting_count++;

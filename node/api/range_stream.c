@@ -82,7 +82,7 @@ static void range_free(struct sr_service *service, struct service_stream *stream
 static void range_turn(struct sr_service *service, struct service_stream *stream)
 {
     struct range_stream *own = sr_container(stream, struct range_stream, stream);
-    if (sr_list_is_empty(&own->turn) && sr_call_has_room(stream->call)) {
+    if (sr_list_is_empty(&own->turn) && sr_call_has_space(stream->call)) {
         sr_list_append(&service->ranges, &own->turn);
         service_go_on(service);
     }
@@ -170,20 +170,20 @@ static bool read_slice(struct sr_service *service, struct range_stream *own, str
 static void send_message(struct sr_service *service, struct range_stream *own)
 {
     if (!sr_call_send(own->stream.call, &own->message)) {
-        service->lacks_room = true; /* all answers together are too many: until the next tick */
+        service->responses_full = true; /* all answers together are too many: until the next tick */
         return;
     }
     sr_list_remove(&own->turn);
     if (own->is_last) {
         service_stream_end(service, &own->stream);
-    } else if (sr_call_has_room(own->stream.call)) {
+    } else if (sr_call_has_space(own->stream.call)) {
         sr_list_append(&service->ranges, &own->turn);
     }
 }
 
 bool service_range_streams_wait(const struct sr_service *service)
 {
-    return !sr_list_is_empty(&service->ranges) && !service->lacks_room;
+    return !sr_list_is_empty(&service->ranges) && !service->responses_full;
 }
 
 void service_range_streams_read(struct sr_service *service, struct sr_view *view, uint64_t term)

@@ -83,7 +83,7 @@ void service_range(struct sr_service *service, struct sr_call *call, ProtobufCMe
 void service_txn(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__TxnRequest *request = (Etcdserverpb__TxnRequest *)message;
-    bool has_space = !sr_txn_has_put(request) || service_takes_puts(service);
+    bool has_space = !sr_txn_has_put(request) || api_accepts_puts(service);
     enum sr_api_error error = has_space ? sr_validate_txn(request) : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
@@ -293,7 +293,7 @@ static void read_first(struct sr_service *service, struct sr_list *list, struct 
     if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would wait forever */
         service_pending_fail(service, pending, SR_API_RESPONSE_TOO_LARGE);
     } else if (held > SERVICE_COPIED_BYTES_MAX && !sr_call_gather(pending->call, held)) {
-        service->lacks_room = true; /* until the next tick */
+        service->responses_full = true; /* until the next tick */
         stall_read(service, pending);
     } else if (status == SR_OK && pending->kind == SERVICE_WEIGHT) {
         service_propose_weighed(service, pending);
@@ -336,7 +336,7 @@ static void read_with(struct sr_service *service, struct sr_view *view)
 static void restart_stalled(struct sr_service *service)
 {
     for (size_t i = service->going_count; i < SR_LONG_READS_MAX; i++) {
-        if (sr_list_is_empty(&service->stalled) || service->lacks_room) {
+        if (sr_list_is_empty(&service->stalled) || service->responses_full) {
             return;
         }
         struct sr_list *item = service->stalled.next;

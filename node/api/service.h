@@ -143,7 +143,7 @@ struct sr_service {
     struct sr_list going;   /* long reads that have begun: at most SR_LONG_READS_MAX */
     size_t going_count;
     struct sr_list stalled;  /* long reads that wait until one of those ends, or for memory */
-    bool lacks_room;         /* since the last tick there was no memory for an answer */
+    bool responses_full;         /* since the last tick there was no memory for an answer */
     struct sr_list ranges;   /* RangeStreams whose clients take more */
     struct sr_list moves;    /* all SERVICE_MOVE */
     struct sr_list settling; /* all SERVICE_CHANGE that were applied and are not settled yet */

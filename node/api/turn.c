@@ -74,7 +74,7 @@ void service_on_tick(void *arg, uint64_t now_ns)
     api_workers_reap(service, false);
     service_users_tick(service, now_ns);
     service_audit_tick(service, now_ns);
-    service->lacks_room = false;
+    service->responses_full = false;
     service_read_turn(service);
     service_watches_turn(service);
 }

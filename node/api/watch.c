@@ -54,7 +54,7 @@ static bool is_empty(const struct sr_interval *interval)
            sr_bytes_compare(interval->begin, interval->end) >= 0;
 }
 
-static bool has_room(const struct service_watches *watches, const struct sr_interval *interval)
+static bool has_space(const struct service_watches *watches, const struct sr_interval *interval)
 {
     const struct sr_watch_metrics *metrics = watches->service->context->watch_metrics;
     return sr_gauge_read(&metrics->watchers) < (int64_t)sr_budget(SR_BUDGET_WATCHERS) &&
@@ -80,7 +80,7 @@ static bool create_watcher(struct service_watches *watches, struct watch_stream 
     if (is_empty(&interval)) {
         return reject_watcher(watches, stream, published, "mvcc: watcher range is empty");
     }
-    if (!has_room(watches, &interval)) {
+    if (!has_space(watches, &interval)) {
         return reject_watcher(watches, stream, published, "strongroom: too many watchers");
     }
     int64_t id = request->watch_id;

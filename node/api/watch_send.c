@@ -74,7 +74,7 @@ static void end_waiting(struct service_watches *watches, struct watch_stream *st
 
 void watch_unblock(struct service_watches *watches, struct watch_stream *stream)
 {
-    if (stream->is_full && sr_call_has_room(stream->stream.call)) {
+    if (stream->is_full && sr_call_has_space(stream->stream.call)) {
         stream->is_full = false;
         sr_list_remove(&stream->blocked);
     }

@@ -33,7 +33,7 @@ bool service_has_space(const struct sr_service_context *context)
     return sr_store_has_space(context->store) && !info.log_full;
 }
 
-bool service_takes_puts(const struct sr_service *service)
+bool api_accepts_puts(const struct sr_service *service)
 {
     return service_has_space(service->context) &&
            (sr_store_alarms(service->context->store) & SR_ALARM_NO_PUTS) == 0;
@@ -43,7 +43,7 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
                                         Strongroom__Command *command, enum service_kind kind)
 {
     sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET);
-    if (!service_audit_has_room(service, call)) {
+    if (!api_audit_has_space(service, call)) {
         sr_call_fail_api(call, SR_API_NO_SPACE);
         return NULL;
     }
@@ -100,7 +100,7 @@ void service_put(struct sr_service *service, struct sr_call *call, ProtobufCMess
 {
     Etcdserverpb__PutRequest *request = (Etcdserverpb__PutRequest *)message;
     enum sr_api_error error =
-        service_takes_puts(service) ? sr_validate_put(request) : SR_API_NO_SPACE;
+        api_accepts_puts(service) ? sr_validate_put(request) : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
         return;

@@ -31,7 +31,7 @@ struct sr_controller {
     struct sr_preference preference;
     struct sr_compactor compactor;
     bool quarantined;        /* and said so */
-    bool lacked_space;       /* at the last round */
+    bool was_disk_full;       /* at the last round */
     uint64_t alarm_after_ms; /* no NOSPACE raised or cleared before */
     struct sr_replica_check replica_check;
     _Atomic uint64_t transfers;
@@ -189,32 +189,32 @@ static bool has_alarm(const Strongroom__ClusterRecord *record, uint64_t member, 
 
 /* The alarm NOSPACE of this node follows its disk. A change must last for two rounds before it goes
  * to the record. */
-static void keep_space_alarm(struct sr_controller *controller, uint64_t now_ms,
+static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
                              const Strongroom__ClusterRecord *record)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
-    bool lacks = env_of(controller)->lacks_space(env_of(controller)->arg);
-    bool settled = lacks == controller->lacked_space;
-    controller->lacked_space = lacks;
+    bool is_full = env_of(controller)->is_disk_full(env_of(controller)->arg);
+    bool settled = is_full == controller->was_disk_full;
+    controller->was_disk_full = is_full;
     if (!settled || now_ms < controller->alarm_after_ms ||
         find_member(record, controller->options.self) == NULL ||
-        lacks == has_alarm(record, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
+        is_full == has_alarm(record, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
         return;
     }
     alarm.member_id = controller->options.self;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
     change.change_case =
-        lacks ? STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE : STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR;
-    if (lacks) {
+        is_full ? STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE : STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR;
+    if (is_full) {
         change.raise = &alarm;
     } else {
         change.clear = &alarm;
     }
     enum sr_api_error error = env_of(controller)->change(env_of(controller)->arg, &change);
     if (error == SR_API_NONE) {
-        sr_log(lacks ? SR_LOG_WARN : SR_LOG_INFO, "steward",
-               lacks ? "alarm raised: the disk is short of space"
+        sr_log(is_full ? SR_LOG_WARN : SR_LOG_INFO, "steward",
+               is_full ? "alarm raised: the disk is short of space"
                      : "alarm cleared: the disk has space again",
                "");
     } else { /* if the log is full, the outcome is unknown until there is space */
@@ -318,7 +318,7 @@ bool sr_controller_tick(struct sr_controller *controller)
     keep_record(controller, now_ms, leads, record);
     sr_backup_secret_tick(&controller->backup_secret, &controller->options, leads,
                     atomic_load(&controller->feature_level), record);
-    keep_space_alarm(controller, now_ms, record);
+    update_space_alarm(controller, now_ms, record);
     if (record->epoch > 0 && atomic_load(&controller->feature_level) >= SR_FEATURE_LEVEL_CLUSTER) {
         sr_replica_check_tick(&controller->replica_check, &controller->options, now_ms, leads,
                               record);

@@ -50,7 +50,7 @@ struct sr_controller_env {
     size_t (*reports)(void *arg, struct sr_replica_report out[SR_MEMBERS_MAX]);
     void (*move_leader)(void *arg, uint64_t member);
     /* Whether this node's disk has no room for writes. */
-    bool (*lacks_space)(void *arg);
+    bool (*is_disk_full)(void *arg);
     void *arg;
 };
 

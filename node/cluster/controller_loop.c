@@ -134,7 +134,7 @@ static void move_leader(void *arg, uint64_t member)
     sr_consensus_move_leader(loop->options.consensus, member);
 }
 
-static bool lacks_space(void *arg)
+static bool is_disk_full(void *arg)
 {
     const struct sr_controller_loop *loop = arg;
     struct sr_consensus_info info;
@@ -215,7 +215,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,
-                .lacks_space = lacks_space,
+                .is_disk_full = is_disk_full,
                 .arg = loop},
     };
     return controller;

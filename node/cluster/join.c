@@ -48,8 +48,8 @@ static int read_token(const char *path, struct sr_buf *ret_token, struct sr_err 
     if (fd < 0) {
         return sr_err_errno(err, SR_NOT_FOUND, errno, "token_file %s", path);
     }
-    uint8_t *room = sr_buf_extend(ret_token, TOKEN_BYTES_MAX);
-    ssize_t got = fstat(fd, &info) == 0 ? read(fd, room, TOKEN_BYTES_MAX) : -1;
+    uint8_t *buffer = sr_buf_extend(ret_token, TOKEN_BYTES_MAX);
+    ssize_t got = fstat(fd, &info) == 0 ? read(fd, buffer, TOKEN_BYTES_MAX) : -1;
     int failed = errno;
     close(fd);
     if (got < 0) {

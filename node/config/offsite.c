@@ -305,12 +305,12 @@ static int check_retention(const struct sr_config_source *source,
     /* One more: the last backup that a test has restored stays in any case. */
     uint64_t kept = (uint64_t)offsite->retention.last + offsite->retention.daily +
                     offsite->retention.monthly + offsite->retention.yearly + 1;
-    size_t room = sr_config_backup_capacity(offsite->targets_count);
-    if (kept > room) {
+    size_t capacity = sr_config_backup_capacity(offsite->targets_count);
+    if (kept > capacity) {
         return sr_config_reject(source, err, PATH_START "retention.last",
                                 "last, daily, monthly and yearly are too many together: there is "
                                 "room for %zu backups of each target",
-                                room - 1);
+                                capacity - 1);
     }
     return SR_OK;
 }

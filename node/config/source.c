@@ -92,12 +92,12 @@ static int reject_at(const struct sr_config_source *source, struct sr_err *err, 
 static void extend_path(struct walk *walk, const char *key)
 {
     struct level *level = &walk->levels[walk->depth - 1];
-    size_t room = sizeof(walk->path) - level->path_size;
+    size_t space = sizeof(walk->path) - level->path_size;
     char *end = walk->path + level->path_size;
     if (level->is_list) {
-        snprintf(end, room, "[%u]", level->next++);
+        snprintf(end, space, "[%u]", level->next++);
     } else {
-        snprintf(end, room, "%s%s", level->path_size == 0 ? "" : ".", key);
+        snprintf(end, space, "%s%s", level->path_size == 0 ? "" : ".", key);
     }
 }
 

@@ -358,7 +358,7 @@ void sr_applier_backlog(const struct sr_applier *applier, size_t *ret_entries, s
     *ret_bytes = atomic_load(&applier->backlog_bytes);
 }
 
-bool sr_applier_lacks_space(const struct sr_applier *applier)
+bool sr_applier_is_disk_full(const struct sr_applier *applier)
 {
     return atomic_load(&applier->no_space);
 }

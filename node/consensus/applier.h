@@ -47,7 +47,7 @@ void sr_applier_expect(struct sr_applier *applier, uint64_t index, const uint8_t
 void sr_applier_backlog(const struct sr_applier *applier, size_t *ret_entries, size_t *ret_bytes);
 
 /* Whether the last flush found the disk full. Any thread. */
-bool sr_applier_lacks_space(const struct sr_applier *applier);
+bool sr_applier_is_disk_full(const struct sr_applier *applier);
 /* Any thread: see sr_consensus_flush. */
 void sr_applier_flush(struct sr_applier *applier, uint64_t index);
 

@@ -91,7 +91,7 @@ static void on_tick(uv_timer_t *tick)
 {
     struct sr_consensus *consensus = tick->data;
     sr_pulse_beat();
-    sr_core_state_full(consensus->core, sr_applier_lacks_space(consensus->applier));
+    sr_core_state_full(consensus->core, sr_applier_is_disk_full(consensus->applier));
     take_snapshot_progress(consensus);
     sr_consensus_forget_tick(consensus);
     sr_core_tick(consensus->core);

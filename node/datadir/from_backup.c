@@ -13,19 +13,19 @@
 #include "node/datadir/create.h"
 #include "storage/backup/fetch_all.h"
 
-static int check_room(struct sr_restore *restore, struct sr_err *err)
+static int check_space(struct sr_restore *restore, struct sr_err *err)
 {
     const struct sr_plan *plan = restore->plan;
     uint64_t reserve = restore->config->storage.disk_reserve_bytes;
-    uint64_t wanted = 0;
+    uint64_t needed_bytes = 0;
     uint64_t free_bytes = 0;
     int status =
-        sr_fetch_room(restore->fetch, plan->steps, plan->step_count, &wanted, &free_bytes, err);
-    if (status == SR_OK && wanted + reserve > free_bytes) {
+        sr_fetch_space(restore->fetch, plan->steps, plan->step_count, &needed_bytes, &free_bytes, err);
+    if (status == SR_OK && needed_bytes + reserve > free_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
                           "%s: %" PRIu64 " MiB are to be fetched, %" PRIu64
                           " MiB kept in reserve, and %" PRIu64 " MiB are free",
-                          restore->fetch->dir, wanted >> 20, reserve >> 20, free_bytes >> 20);
+                          restore->fetch->dir, needed_bytes >> 20, reserve >> 20, free_bytes >> 20);
     }
     return status;
 }
@@ -38,7 +38,7 @@ int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
                                .progress = restore->fetched,
                                .arg = restore->arg};
     size_t failed = plan->step_count;
-    int status = check_room(restore, err);
+    int status = check_space(restore, err);
     if (status == SR_OK) {
         status = sr_fetch_all(&all, plan->steps, plan->step_count, &failed, err);
     }

@@ -169,18 +169,18 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
     };
     const struct sr_store_metrics *metrics = sr_store_metrics(reencrypt->store);
     uint64_t bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
-    uint64_t room = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
+    uint64_t free_bytes = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
     uint64_t copy_bytes = bytes + bytes / 4;
-    if (reencrypt->may_use_reserve && room < copy_bytes + 2 * options.disk_reserve_bytes) {
-        uint64_t spare = room > copy_bytes ? (room - copy_bytes) / 2 : 0;
+    if (reencrypt->may_use_reserve && free_bytes < copy_bytes + 2 * options.disk_reserve_bytes) {
+        uint64_t spare = free_bytes > copy_bytes ? (free_bytes - copy_bytes) / 2 : 0;
         options.disk_reserve_bytes = spare > TRANSACTION_BYTES ? spare : TRANSACTION_BYTES;
     }
     uint64_t needed = copy_bytes + options.disk_reserve_bytes;
-    if (room < needed) {
+    if (free_bytes < needed) {
         return sr_err_set(err, SR_NO_SPACE,
                           "a copy of the state needs %" PRIu64
                           " MiB of free disk, and there are %" PRIu64,
-                          needed >> 20, room >> 20);
+                          needed >> 20, free_bytes >> 20);
     }
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
     int status = make_workdir(reencrypt, err);

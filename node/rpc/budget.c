@@ -46,7 +46,7 @@ static bool is_large(const struct rpc_call *call)
     return GRPC_PREFIX_BYTES + call->body_expected > RPC_STREAM_WINDOW_BYTES;
 }
 
-static bool has_room(const struct rpc_call *call)
+static bool has_space(const struct rpc_call *call)
 {
     const struct rpc_connection *connection = call->connection;
     bool crowded = held(&metrics_of(call)->arriving_bytes) > sr_budget(SR_BUDGET_BODIES) / 2;
@@ -74,7 +74,7 @@ void rpc_budget_expect(struct rpc_call *call)
     if (!is_large(call)) {
         return;
     }
-    if (call->connection->unadmitted_count == 0 && has_room(call)) {
+    if (call->connection->unadmitted_count == 0 && has_space(call)) {
         admit_body(call);
         return;
     }
@@ -86,7 +86,7 @@ void rpc_budget_admit(struct rpc_connection *connection)
 {
     for (struct rpc_call *call = connection->first_call;
          call != NULL && connection->unadmitted_count > 0; call = call->next) {
-        if (call->unadmitted && !has_room(call)) {
+        if (call->unadmitted && !has_space(call)) {
             return; /* the oldest first, or smaller ones could keep it waiting for ever */
         }
         if (call->unadmitted) {

@@ -26,7 +26,7 @@ struct sr_call_operations {
     bool (*read)(struct sr_call *call);
     bool (*gather)(struct sr_call *call, size_t size);
     void (*resume)(struct sr_call *call);
-    bool (*has_room)(struct sr_call *call);
+    bool (*has_space)(struct sr_call *call);
 };
 
 struct sr_call {
@@ -106,9 +106,9 @@ static inline bool sr_call_send(struct sr_call *call, struct sr_buf *message)
 
 /* Whether sr_call_send would take a message now, however large it is. If not, on_kick comes as
  * after sr_call_send. To be asked before work is done for a message. */
-static inline bool sr_call_has_room(struct sr_call *call)
+static inline bool sr_call_has_space(struct sr_call *call)
 {
-    return call->operations->has_room(call);
+    return call->operations->has_space(call);
 }
 
 /* @call is a read, and may take long: its message counts apart from those of writes, which do not

@@ -95,7 +95,7 @@ struct rpc_call {
     size_t reply_left;   /* how much it still has to fetch */
     /* Of a stream (stream_response.c): messages are in reply, each with its prefix. */
     bool streams;               /* its headers have been sent */
-    bool wants_room;            /* a message was refused: kick the service when there is room */
+    bool wants_space;            /* a message was refused: kick the service when there is room */
     enum sr_grpc_code end_code; /* once it is answered */
     struct sr_buf end_text;     /* as it is sent; empty: none */
 };

@@ -241,11 +241,11 @@ void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
 static ssize_t fetch_frames(struct rpc_connection *connection, bool *ret_more)
 {
     size_t before = sr_stream_pending(connection->stream);
-    size_t room = before < PRODUCE_BYTES ? PRODUCE_BYTES - before : 0;
+    size_t space = before < PRODUCE_BYTES ? PRODUCE_BYTES - before : 0;
     struct sr_buf *out = sr_stream_gather(connection->stream);
     size_t sent = 0;
     ssize_t size = 0;
-    while (out != NULL && sent < room) {
+    while (out != NULL && sent < space) {
         const uint8_t *data = NULL;
         size = nghttp2_session_mem_send(connection->session, &data);
         if (size <= 0) {

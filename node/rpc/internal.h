@@ -110,8 +110,8 @@ void rpc_budget_close_call(struct rpc_call *call);
 /* ---- stream_response.c: answers of several messages ---- */
 
 bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message);
-/* As sr_call_has_room. */
-bool rpc_stream_has_room(struct sr_call *public_call);
+/* As sr_call_has_space. */
+bool rpc_stream_has_space(struct sr_call *public_call);
 /* End the stream that answers @call. @text may be "". */
 void rpc_stream_end(struct rpc_call *call, enum sr_grpc_code code, const char *text);
 

@@ -193,7 +193,7 @@ const struct sr_call_operations rpc_operations = {.reply = reply_once,
                                                   .read = rpc_call_read,
                                                   .gather = rpc_call_gather,
                                                   .resume = rpc_stream_resume,
-                                                  .has_room = rpc_stream_has_room};
+                                                  .has_space = rpc_stream_has_space};
 
 void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code)
 {

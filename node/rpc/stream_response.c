@@ -11,7 +11,7 @@
 #include "node/rpc/web.h"
 
 /* With less than this waiting, a stream takes one more message of any size. */
-#define ROOM_BYTES (SR_STREAM_BYTES_WAITING_MAX / 2)
+#define LOW_WATER_BYTES (SR_STREAM_BYTES_WAITING_MAX / 2)
 
 static int submit_trailers(struct rpc_call *call)
 {
@@ -33,8 +33,8 @@ static ssize_t read_stream(nghttp2_session *session, int32_t stream_id, uint8_t 
         memcpy(out, call->reply.data + call->reply_offset, taken);
         rpc_response_consumed(call, taken);
     }
-    if (call->wants_room && call->reply_left < ROOM_BYTES) {
-        call->wants_room = false;
+    if (call->wants_space && call->reply_left < LOW_WATER_BYTES) {
+        call->wants_space = false;
         sr_mailbox_wake(&call->connection->loop->mailbox);
     }
     if (call->reply_left > 0) {
@@ -91,20 +91,20 @@ static void end_adding(struct rpc_call *call, size_t before)
     rpc_budget_set_response(call, call->reply.size);
 }
 
-bool rpc_stream_has_room(struct sr_call *public_call)
+bool rpc_stream_has_space(struct sr_call *public_call)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    bool has_room =
-        call->reply_left < ROOM_BYTES && !rpc_budget_responses_full(call->connection->loop);
-    call->wants_room = !has_room;
-    return has_room;
+    bool has_space =
+        call->reply_left < LOW_WATER_BYTES && !rpc_budget_responses_full(call->connection->loop);
+    call->wants_space = !has_space;
+    return has_space;
 }
 
 bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     sr_check(call->state == RPC_CALL_HANDED && message->size <= UINT32_MAX);
-    if (!rpc_stream_has_room(public_call) &&
+    if (!rpc_stream_has_space(public_call) &&
         (rpc_budget_responses_full(call->connection->loop) ||
          call->reply_left + message->size > SR_STREAM_BYTES_WAITING_MAX)) {
         return false;

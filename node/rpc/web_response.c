@@ -320,4 +320,4 @@ const struct sr_call_operations rpc_web_operations = {.reply = reply_json,
                                                       .read = rpc_call_read,
                                                       .gather = rpc_call_gather,
                                                       .resume = rpc_stream_resume,
-                                                      .has_room = rpc_stream_has_room};
+                                                      .has_space = rpc_stream_has_space};

@@ -48,9 +48,9 @@ static int put_piece(void *arg, const void *data, size_t size, struct sr_err *er
         return failed(err);
     }
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
-        size_t room = SR_ARCHIVE_GROUP_BYTES - digest->group_bytes;
+        size_t space = SR_ARCHIVE_GROUP_BYTES - digest->group_bytes;
         size_t left = sr_reader_left(&reader);
-        struct sr_bytes part = sr_read_bytes(&reader, left < room ? left : room);
+        struct sr_bytes part = sr_read_bytes(&reader, left < space ? left : space);
         if (EVP_DigestUpdate(digest->group, part.data, part.size) != 1) {
             return failed(err);
         }

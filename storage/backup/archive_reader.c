@@ -15,7 +15,7 @@
 #include "storage/backup/archive_check.h"
 #include "storage/backup/archive_format.h"
 
-#define PIECE_ROOM (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
+#define BLOCK_CAPACITY (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
 
 struct sr_archive_reader {
     const struct sr_archive_source *source;
@@ -109,7 +109,7 @@ static int open_zstd(struct sr_archive_reader *reader, struct sr_err *err)
                                     reader->zstd, ZSTD_d_windowLogMax, SR_ARCHIVE_WINDOW_LOG))) {
         return sr_err_set(err, SR_INTERNAL, "zstd cannot be set up");
     }
-    reader->piece = sr_alloc(PIECE_ROOM);
+    reader->piece = sr_alloc(BLOCK_CAPACITY);
     reader->chunk = sr_alloc(SR_SNAPSHOT_CHUNK_BYTES_MAX);
     return SR_OK;
 }

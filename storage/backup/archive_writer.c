@@ -32,7 +32,7 @@ struct writer {
     uint64_t bytes;
 };
 
-#define PIECE_ROOM (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
+#define BLOCK_CAPACITY (SR_ARCHIVE_PREFIX_BYTES + SR_ARCHIVE_PIECE_BYTES + SR_AEAD_TAG_BYTES)
 
 /* ---- Begin and end ---- */
 
@@ -96,7 +96,7 @@ static int writer_init(struct writer *writer, const struct sr_archive_options *o
             ZSTD_CCtx_setParameter(writer->zstd, ZSTD_c_windowLog, SR_ARCHIVE_WINDOW_LOG))) {
         return sr_err_set(err, SR_INTERNAL, "zstd does not take level %d", level);
     }
-    writer->piece = sr_alloc(PIECE_ROOM);
+    writer->piece = sr_alloc(BLOCK_CAPACITY);
     return SR_OK;
 }
 
@@ -104,7 +104,7 @@ static void writer_close(struct writer *writer)
 {
     ZSTD_freeCCtx(writer->zstd);
     if (writer->piece != NULL) {
-        sr_secret_wipe(writer->piece, PIECE_ROOM);
+        sr_secret_wipe(writer->piece, BLOCK_CAPACITY);
     }
     sr_free(writer->piece);
     sr_archive_cipher_close(&writer->cipher);

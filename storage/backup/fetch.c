@@ -174,8 +174,8 @@ static int take_piece(void *arg, const void *data, size_t size, struct sr_err *e
     int status = check_stopping(fetch, err);
     fetch->fetched_bytes += size;
     while (status == SR_OK && size > 0) {
-        uint64_t room = group_end(fetching, group_at(fetching->offset)) - fetching->offset;
-        size_t part = size < room ? size : (size_t)room;
+        uint64_t space = group_end(fetching, group_at(fetching->offset)) - fetching->offset;
+        size_t part = size < space ? size : (size_t)space;
         if (fetching->offset == fetching->size) {
             static const uint8_t none[SR_MANIFEST_HASH_BYTES];
             return sr_manifest_check_object(fetching->manifest, fetching->size + 1, none, err);
@@ -313,7 +313,7 @@ static uint64_t size_of(const char *path)
     return lstat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
 }
 
-int sr_fetch_room(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
+int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
                   size_t count, uint64_t *ret_wanted, uint64_t *ret_free, struct sr_err *err)
 {
     struct statvfs disk;

@@ -48,7 +48,7 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
 
 /* How many bytes of the @count archives of @manifests are still to be downloaded, and how many
  * bytes are free on the disk. SR_IO. */
-int sr_fetch_room(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
+int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const *manifests,
                   size_t count, uint64_t *ret_wanted, uint64_t *ret_free, struct sr_err *err);
 
 #endif

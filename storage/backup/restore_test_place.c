@@ -15,24 +15,24 @@
 #include "storage/keys/seal.h"
 
 /* An archive and its restored state take at least this many times its size. */
-#define ROOM_FACTOR 3
+#define SPACE_FACTOR 3
 
 int sr_restore_test_check_space(struct test_run *test_run, struct sr_err *err)
 {
     const struct sr_restore_test_options *options = test_run->options;
     const struct sr_plan *plan = test_run->plan;
-    uint64_t wanted = 0;
-    uint64_t there = 0;
+    uint64_t needed_bytes = 0;
+    uint64_t free_bytes = 0;
     int status =
-        sr_fetch_room(&test_run->fetch, plan->steps, plan->step_count, &wanted, &there, err);
-    uint64_t restored = (ROOM_FACTOR - 1) * wanted;
-    wanted += restored > options->state_bytes ? restored : options->state_bytes;
-    wanted += options->disk_reserve_bytes;
-    if (status == SR_OK && there < wanted) {
+        sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes, &free_bytes, err);
+    uint64_t restored = (SPACE_FACTOR - 1) * needed_bytes;
+    needed_bytes += restored > options->state_bytes ? restored : options->state_bytes;
+    needed_bytes += options->disk_reserve_bytes;
+    if (status == SR_OK && free_bytes < needed_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
                           "%" PRIu64 " MiB are free for %s, and a drill takes %" PRIu64
                           " MiB with what is to stay free",
-                          there >> 20, options->work, wanted >> 20);
+                          free_bytes >> 20, options->work, needed_bytes >> 20);
     }
     return status;
 }

@@ -16,8 +16,8 @@ struct stream {
     const struct sr_manifest *manifest;
     const atomic_bool *stopping;
     uint8_t *group;
-    size_t room;       /* size of the current group */
-    size_t have;       /* bytes of it that were read */
+    size_t group_size;       /* size of the current group */
+    size_t filled;       /* bytes of it that were read */
     size_t at;         /* bytes of it that were passed on */
     uint64_t offset;   /* where it begins */
     size_t number;     /* of the next one */
@@ -31,12 +31,12 @@ static const uint8_t no_hash[SR_MANIFEST_HASH_BYTES];
 static int take_piece(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     struct stream *stream = arg;
-    if (size > stream->room - stream->have) {
+    if (size > stream->group_size - stream->filled) {
         return sr_manifest_check_object(stream->manifest, stream->manifest->body->size + 1, no_hash,
                                         err);
     }
-    memcpy(stream->group + stream->have, data, size);
-    stream->have += size;
+    memcpy(stream->group + stream->filled, data, size);
+    stream->filled += size;
     return stream->stopping != NULL && atomic_load(stream->stopping)
                ? sr_err_set(err, SR_CLOSED, "it is to stop")
                : SR_OK;
@@ -61,11 +61,11 @@ static int explain_end(const struct stream *stream, struct sr_err *err)
 static int get_group(struct stream *stream, struct sr_err *err)
 {
     const Strongroom__Manifest *body = stream->manifest->body;
-    bool last = stream->offset + stream->room == body->size;
+    bool last = stream->offset + stream->group_size == body->size;
     struct sr_err local = {0};
-    stream->have = 0;
+    stream->filled = 0;
     int status = sr_target_get(stream->target, body->object, stream->offset,
-                               last ? 0 : stream->room, take_piece, stream, &local);
+                               last ? 0 : stream->group_size, take_piece, stream, &local);
     if (status == SR_INVALID) {
         status = explain_end(stream, &local);
     }
@@ -75,22 +75,22 @@ static int get_group(struct stream *stream, struct sr_err *err)
     if (status != SR_OK) {
         return sr_err_set(err, status, "%s", local.text);
     }
-    return stream->have == stream->room
+    return stream->filled == stream->group_size
                ? SR_OK
-               : sr_manifest_check_object(stream->manifest, stream->offset + stream->have, no_hash,
+               : sr_manifest_check_object(stream->manifest, stream->offset + stream->filled, no_hash,
                                           err);
 }
 
 static int check_group(const struct stream *stream, struct sr_err *err)
 {
     uint8_t sum[SR_SHA256_BYTES];
-    int status = sr_sha256((struct sr_bytes){stream->group, stream->have}, sum, err);
+    int status = sr_sha256((struct sr_bytes){stream->group, stream->filled}, sum, err);
     if (status == SR_OK && memcmp(sum, stream->manifest->body->groups[stream->number].data,
                                   SR_ARCHIVE_DIGEST_BYTES) != 0) {
         return sr_err_set(err, SR_CORRUPT,
                           "edited: it has other bytes between %" PRIu64 " and %" PRIu64
                           " than its manifest says, also when fetched again",
-                          stream->offset, stream->offset + stream->have);
+                          stream->offset, stream->offset + stream->filled);
     }
     return status;
 }
@@ -100,7 +100,7 @@ static int check_group(const struct stream *stream, struct sr_err *err)
 static int next_group(struct stream *stream, struct sr_err *err)
 {
     uint64_t left = stream->manifest->body->size - stream->offset;
-    stream->room = left < SR_ARCHIVE_GROUP_BYTES ? (size_t)left : SR_ARCHIVE_GROUP_BYTES;
+    stream->group_size = left < SR_ARCHIVE_GROUP_BYTES ? (size_t)left : SR_ARCHIVE_GROUP_BYTES;
     int status = SR_CORRUPT;
     for (int i = 0; i < 2 && status == SR_CORRUPT; i++) {
         status = get_group(stream, err);
@@ -120,15 +120,15 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
 {
     struct stream *stream = arg;
     int status = SR_OK;
-    if (stream->at == stream->have) {
-        stream->offset += stream->have;
-        stream->have = 0;
+    if (stream->at == stream->filled) {
+        stream->offset += stream->filled;
+        stream->filled = 0;
         stream->at = 0;
         if (stream->offset < stream->manifest->body->size) {
             status = next_group(stream, &stream->err);
         }
     }
-    size_t left = stream->have - stream->at;
+    size_t left = stream->filled - stream->at;
     size = size < left ? size : left;
     if (status == SR_OK && size > 0) {
         memcpy(data, stream->group + stream->at, size);
@@ -144,7 +144,7 @@ static int compare_bytes(struct stream *stream, struct sr_err *err)
     int status = SR_OK;
     while (status == SR_OK && stream->offset < manifest->body->size) {
         status = next_group(stream, err);
-        stream->offset += stream->have;
+        stream->offset += stream->filled;
     }
     return status;
 }

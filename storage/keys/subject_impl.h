@@ -76,7 +76,7 @@ uint32_t sr_subject_index_find(const struct sr_subjects *table, const uint8_t *i
 void sr_subject_index_fetch(const struct sr_subjects *table, const uint8_t *id,
                             const uint8_t *earlier_id);
 /* The changing thread, without the lock, before each new row. */
-void sr_subject_index_make_room(struct sr_subjects *table);
+void sr_subject_index_reserve(struct sr_subjects *table);
 /* Make the row @number the newest of its subject. For table->index, with the lock for writing. */
 void sr_subject_index_set(const struct sr_subjects *table, struct sr_subject_index index,
                           uint32_t number);

@@ -98,7 +98,7 @@ void sr_subject_index_fetch(const struct sr_subjects *table, const uint8_t *id,
 }
 
 /* The larger index gets the rows in their order, so a subject's newest one wins. */
-void sr_subject_index_make_room(struct sr_subjects *table)
+void sr_subject_index_reserve(struct sr_subjects *table)
 {
     if (table->point.rows >> (table->index.bits - 1) == 0) {
         return;

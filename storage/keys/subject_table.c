@@ -124,7 +124,7 @@ static bool append(struct sr_subjects *table, struct sr_subject_row *row)
 {
     uint32_t number = table->point.rows;
     if (number < SR_SUBJECTS_MAX) {
-        sr_subject_index_make_room(table);
+        sr_subject_index_reserve(table);
         if (number % BLOCK_ROWS == 0) {
             table->blocks[number / BLOCK_ROWS] = sr_secret_alloc(SR_HUGE_BYTES);
         }

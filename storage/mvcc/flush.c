@@ -16,7 +16,7 @@
 #include "storage/mvcc/store_internal.h"
 
 /* With less free space than this, a failed write is blamed on a full disk. */
-#define CUT_SHORT_BELOW_BYTES (UINT64_C(1) << 20)
+#define DISK_FULL_BELOW_BYTES (UINT64_C(1) << 20)
 
 /* The transaction that is being written. */
 struct flush {
@@ -223,10 +223,10 @@ static void finish_flush(struct flush *flush)
 /* When a disk becomes full, a write is cut short first, and LMDB reports that as EIO, as it does
  * for a broken disk. Trying again is safe: nothing refers to the pages of a failed transaction, and
  * the next one writes them all again. If the disk is really broken, the next try shows it. */
-static int name_short_write(struct sr_store *store, int status, struct sr_err *err)
+static int classify_short_write(struct sr_store *store, int status, struct sr_err *err)
 {
     if (status == SR_IO && sr_store_measure_disk(store) &&
-        (uint64_t)sr_gauge_read(&store->metrics.disk_free_bytes) < CUT_SHORT_BELOW_BYTES) {
+        (uint64_t)sr_gauge_read(&store->metrics.disk_free_bytes) < DISK_FULL_BELOW_BYTES) {
         return sr_err_set(err, SR_NO_SPACE, "a write was cut short");
     }
     return status;
@@ -257,7 +257,7 @@ static int flush_once(struct flush *flush, struct sr_err *err)
     }
 out:
     sr_pin_remove_end(store);
-    return name_short_write(store, status, err);
+    return classify_short_write(store, status, err);
 }
 
 int sr_store_index_rest(struct sr_store *store, struct sr_err *err)

@@ -58,8 +58,8 @@ void sr_raftlog_make_direct(const struct sr_raftlog *log, int fd)
 uint8_t *sr_raftlog_aligned(struct sr_buf *buf, size_t size)
 {
     sr_buf_clear(buf);
-    uint8_t *room = sr_buf_extend(buf, size + SR_RAFTLOG_ALIGN);
-    return room + -(uintptr_t)room % SR_RAFTLOG_ALIGN;
+    uint8_t *memory = sr_buf_extend(buf, size + SR_RAFTLOG_ALIGN);
+    return memory + -(uintptr_t)memory % SR_RAFTLOG_ALIGN;
 }
 
 bool sr_raftlog_is_zero(const uint8_t *data, size_t size)

@@ -57,7 +57,7 @@ static bool is_long_expired(const Strongroom__SessionRecord *session, const void
 }
 
 /* Make room for one more session of @user. The oldest are first. */
-static void make_room(Strongroom__SessionsRecord *record, const char *user)
+static void evict_oldest_session(Strongroom__SessionsRecord *record, const char *user)
 {
     size_t count = 0;
     size_t oldest = 0;
@@ -113,7 +113,7 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsReco
         (void)remove_sessions(record, is_long_expired,
                            &(struct expiry_check){.rules = users->rules, .date_ms = earliest_ms});
     }
-    make_room(record, login->user);
+    evict_oldest_session(record, login->user);
     Strongroom__SessionRecord *session = sr_arena_alloc(arena, sizeof(*session));
     sr_check(session != NULL);
     strongroom__session_record__init(session);

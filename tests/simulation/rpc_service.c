@@ -107,7 +107,7 @@ const struct sr_call_operations rpc_operations = {.reply = call_reply,
                                                   .read = call_read,
                                                   .gather = call_gather,
                                                   .resume = call_resume,
-                                                  .has_room = call_has_room};
+                                                  .has_space = call_has_room};
 
 const struct rpc_request *rpc_request_of(struct sr_call *call)
 {

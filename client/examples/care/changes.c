@@ -56,7 +56,7 @@ static bool refill(struct feed *feed)
     return fclose(out) == 0;
 }
 
-static ssize_t on_read(void *arg, uint64_t position, char *buffer, size_t room)
+static ssize_t on_read(void *arg, uint64_t position, char *buffer, size_t capacity)
 {
     struct feed *feed = arg;
     (void)position;
@@ -65,7 +65,7 @@ static ssize_t on_read(void *arg, uint64_t position, char *buffer, size_t room)
             return MHD_CONTENT_READER_END_OF_STREAM;
         }
     }
-    size_t size = feed->size - feed->sent < room ? feed->size - feed->sent : room;
+    size_t size = feed->size - feed->sent < capacity ? feed->size - feed->sent : capacity;
     memcpy(buffer, feed->text + feed->sent, size);
     feed->sent += size;
     return (ssize_t)size;

@@ -154,7 +154,7 @@ static void propose_one(struct sr_core *core)
     }
 }
 
-static bool has_room(const struct sr_core *core)
+static bool has_capacity(const struct sr_core *core)
 {
     size_t entries = 0;
     size_t bytes = 0;
@@ -183,7 +183,7 @@ void sr_core_batches_propose(struct sr_core *core)
     while (sr_core_leads(core) && raft_transferee(&core->raft) == 0 && !core->transfer_wait.waits &&
            !core->members.pauses &&
            (batches->own.head != NULL || batches->forwarded.head != NULL) &&
-           batches->in_flight < core->options.entries_in_flight && has_room(core) &&
+           batches->in_flight < core->options.entries_in_flight && has_capacity(core) &&
            sr_core_gathers(core) == 0) {
         propose_one(core);
     }

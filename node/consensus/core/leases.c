@@ -61,11 +61,11 @@ void sr_core_leases_tick(struct sr_core *core)
     }
     size_t count = 0;
     do {
-        size_t room = core->leases_expiring < SR_LEASES_EXPIRED_MAX
+        size_t capacity = core->leases_expiring < SR_LEASES_EXPIRED_MAX
                           ? SR_LEASES_EXPIRED_MAX - core->leases_expiring
                           : 0;
-        room = room < 64 ? room : 64;
-        count = sr_leases_find_expired(store, core->now_ms, AGAIN_MS, found, room);
+        capacity = capacity < 64 ? capacity : 64;
+        count = sr_leases_find_expired(store, core->now_ms, AGAIN_MS, found, capacity);
         for (size_t i = 0; i < count; i++) {
             expire_lease(core, &found[i]);
         }

@@ -85,7 +85,7 @@ static const struct sr_call_operations operations = {.reply = reply,
                                                      .send = send_message,
                                                      .end = end,
                                                      .resume = resume,
-                                                     .has_room = has_room};
+                                                     .has_space = has_room};
 
 bool sr_consensus_propose(struct sr_consensus *consensus_unused, struct sr_proposal *proposal)
 {

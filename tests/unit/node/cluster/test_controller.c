@@ -175,7 +175,7 @@ static void new_controller(unsigned feature_level)
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,
-                .lacks_space = lacks_space},
+                .is_disk_full = lacks_space},
     };
     sr_controller_free(world.controller);
     world.controller = sr_controller_new(&options);

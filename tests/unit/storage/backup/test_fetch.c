@@ -290,18 +290,18 @@ static void test_room(void **state)
     uint64_t wanted = 0;
     uint64_t room = 0;
     reset(large);
-    fixture_ok(sr_fetch_room(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
+    fixture_ok(sr_fetch_space(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
                              &room, &err),
                &err);
     assert_int_equal(wanted, large->plan->bytes);
     assert_true(room > 0);
     write_file(large->part, large->file.data, GROUP);
-    fixture_ok(sr_fetch_room(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
+    fixture_ok(sr_fetch_space(&large->fetch, large->plan->steps, large->plan->step_count, &wanted,
                              &room, &err),
                &err);
     assert_int_equal(wanted, large->plan->bytes - GROUP);
     large->fetch.dir = "/nowhere";
-    assert_int_equal(sr_fetch_room(&large->fetch, large->plan->steps, 1, &wanted, &room, &err),
+    assert_int_equal(sr_fetch_space(&large->fetch, large->plan->steps, 1, &wanted, &room, &err),
                      SR_IO);
     large->fetch.dir = large->dir;
 }
