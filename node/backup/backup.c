@@ -209,7 +209,7 @@ static size_t list_renamed(const struct sr_config_backup *config,
 }
 
 /* Read the catalogue after the secret. So it already names the key that the secret has replaced. */
-static int sign(struct sr_backup *backup, struct sr_manifest_draft *draft,
+static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
                 const struct sr_backup_secret *secret, struct sr_buf *ret_file, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
@@ -218,8 +218,8 @@ static int sign(struct sr_backup *backup, struct sr_manifest_draft *draft,
     if (status != SR_OK) {
         return status;
     }
-    sr_signers_fill(draft, catalog, secret->public_key);
-    Strongroom__Manifest manifest = draft->manifest;
+    sr_signers_fill(builder, catalog, secret->public_key);
+    Strongroom__Manifest manifest = builder->manifest;
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
     if (backup->kind == SR_ARCHIVE_FULL && manifest.n_former_keys > 0 &&
         context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_LEASES) {
@@ -241,12 +241,12 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
     size_t entries = backup->catalog->n_entry + 1;
     Strongroom__ManifestLink *links = sr_zalloc(entries * sizeof(*links));
     Strongroom__ManifestLink **pointers = sr_zalloc(entries * sizeof(*pointers));
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder builder;
     struct sr_buf file = {0};
     bool follows = chain != NULL && chain->last_sequence > 0;
 
-    sr_manifest_draft_init(&draft, backup->sequence, &backup->info, digests, keyring);
-    Strongroom__Manifest *manifest = &draft.manifest;
+    sr_manifest_builder_init(&builder, backup->sequence, &backup->info, digests, keyring);
+    Strongroom__Manifest *manifest = &builder.manifest;
     manifest->cluster_name = unconst(context->cluster_name);
     manifest->member_id = context->member_id;
     manifest->subject_keys = backup->keys->there.text;
@@ -263,9 +263,9 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
             follows && chain->oldest_sequence > 0 ? chain->oldest_sequence : backup->sequence;
     }
     if (follows) {
-        sr_manifest_draft_follow(&draft, chain->last_sequence, chain->last_manifest_sha256.data);
+        sr_manifest_builder_set_previous(&builder, chain->last_sequence, chain->last_manifest_sha256.data);
     }
-    int status = sign(backup, &draft, keyring->secret, &file, err);
+    int status = sign(backup, &builder, keyring->secret, &file, err);
     if (status == SR_OK) {
         struct sr_target_put_options options = {.retain_until_ms = backup->locked_until_ms};
         status = sr_target_put_bytes(backup->target, backup->manifest_name, file.data, file.size,
@@ -273,7 +273,7 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
         backup->is_target_error = status != SR_OK;
     }
     sr_buf_close(&file);
-    sr_manifest_draft_close(&draft);
+    sr_manifest_builder_close(&builder);
     sr_free(pointers);
     sr_free(links);
     return status;

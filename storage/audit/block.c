@@ -73,32 +73,32 @@ static void append_difference(struct sr_buf *out, uint64_t *last, uint64_t value
     *last = value;
 }
 
-bool sr_audit_draft_add(struct sr_audit_draft *draft, const struct sr_audit_entry *entry)
+bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audit_entry *entry)
 {
-    struct sr_buf *out = &draft->bytes;
-    if (draft->count == 0) {
-        *draft = (struct sr_audit_draft){.bytes = *out};
+    struct sr_buf *out = &builder->bytes;
+    if (builder->count == 0) {
+        *builder = (struct sr_audit_builder){.bytes = *out};
         sr_buf_clear(out);
         (void)sr_buf_extend(out, FRAME_BYTES);
     }
     size_t mask_at = out->size;
     sr_buf_append_u8(out, 0);
-    append_difference(out, &draft->time_ms, entry->time_ms);
-    append_difference(out, &draft->revision, entry->revision);
+    append_difference(out, &builder->time_ms, entry->time_ms);
+    append_difference(out, &builder->revision, entry->revision);
     for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
         struct sr_bytes field = entry->fields[i];
         size_t most = i == SR_AUDIT_KEYS ? SR_AUDIT_KEYS_BYTES_MAX : SR_AUDIT_FIELD_BYTES_MAX;
         field.size = field.size < most ? field.size : most;
         if (!sr_bytes_equal(
-                field, (struct sr_bytes){out->data + draft->fields[i].at, draft->fields[i].size})) {
+                field, (struct sr_bytes){out->data + builder->fields[i].at, builder->fields[i].size})) {
             out->data[mask_at] |= (uint8_t)(1u << i);
             append_varint(out, field.size);
-            draft->fields[i].at = out->size;
-            draft->fields[i].size = field.size;
+            builder->fields[i].at = out->size;
+            builder->fields[i].size = field.size;
             sr_buf_append(out, field.data, field.size);
         }
     }
-    draft->count++;
+    builder->count++;
     return out->size >= FULL_BYTES;
 }
 
@@ -110,19 +110,19 @@ static void derive_salt(const uint8_t key[SR_AUDIT_SALT_KEY_BYTES],
     memcpy(ret, hash, SALT_BYTES);
 }
 
-struct sr_audit_block sr_audit_draft_end(struct sr_audit_draft *draft,
+struct sr_audit_block sr_audit_builder_finish(struct sr_audit_builder *builder,
                                          const struct sr_audit_link *head,
                                          const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES])
 {
     struct sr_audit_block block;
-    uint8_t *hash = sr_buf_extend(&draft->bytes, SR_AUDIT_HASH_BYTES);
-    struct sr_bytes bytes = {draft->bytes.data, draft->bytes.size};
-    sr_put_u64(draft->bytes.data, head->number + 1);
-    sr_put_u16(draft->bytes.data + 8, draft->count);
-    derive_salt(salt_key, head, draft->bytes.data + SALT_AT);
+    uint8_t *hash = sr_buf_extend(&builder->bytes, SR_AUDIT_HASH_BYTES);
+    struct sr_bytes bytes = {builder->bytes.data, builder->bytes.size};
+    sr_put_u64(builder->bytes.data, head->number + 1);
+    sr_put_u16(builder->bytes.data + 8, builder->count);
+    derive_salt(salt_key, head, builder->bytes.data + SALT_AT);
     hash_block(head, bytes, hash);
     sr_check(sr_audit_block_open(bytes, &block));
-    draft->count = 0;
+    builder->count = 0;
     return block;
 }
 

@@ -69,7 +69,7 @@ struct sr_audit_block {
 /* ---- Writing ---- */
 
 /* A block in the making. All zeros at first; its owner wipes @bytes in the end. */
-struct sr_audit_draft {
+struct sr_audit_builder {
     struct sr_buf bytes;
     uint16_t count;
     uint64_t time_ms; /* this and what follows: of the last entry */
@@ -83,11 +83,11 @@ struct sr_audit_draft {
 /* Add @entry, whose number is ignored. Fields are cut at SR_AUDIT_FIELD_BYTES_MAX, keys at
  * SR_AUDIT_KEYS_BYTES_MAX. Returns whether
  * the block is full, and must be ended. */
-bool sr_audit_draft_add(struct sr_audit_draft *draft, const struct sr_audit_entry *entry);
+bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audit_entry *entry);
 
 /* End the block, which has entries and follows @head. Its salt is derived from @salt_key. It is
  * valid until the next entry is added. */
-struct sr_audit_block sr_audit_draft_end(struct sr_audit_draft *draft,
+struct sr_audit_block sr_audit_builder_finish(struct sr_audit_builder *builder,
                                          const struct sr_audit_link *head,
                                          const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES]);
 

@@ -30,39 +30,39 @@ static ProtobufCBinaryData lend(const uint8_t *bytes, size_t size)
 
 /* ---- Making ---- */
 
-static void add_keys(struct sr_manifest_draft *draft, const struct sr_archive_keyring *keyring)
+static void add_keys(struct sr_manifest_builder *builder, const struct sr_archive_keyring *keyring)
 {
-    Strongroom__Manifest *manifest = &draft->manifest;
+    Strongroom__Manifest *manifest = &builder->manifest;
     sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (keyring->secret != NULL) {
         manifest->archive_kek_id = lend(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
     }
     for (size_t i = 0; i < keyring->recovery_count; i++) {
-        draft->recovery_ids[i] = lend(keyring->recovery[i].id, SR_KEY_ID_BYTES);
+        builder->recovery_ids[i] = lend(keyring->recovery[i].id, SR_KEY_ID_BYTES);
     }
-    manifest->recovery_key_ids = draft->recovery_ids;
+    manifest->recovery_key_ids = builder->recovery_ids;
     manifest->n_recovery_key_ids = keyring->recovery_count;
 }
 
-static void add_digests(struct sr_manifest_draft *draft, const struct sr_archive_digests *digests)
+static void add_digests(struct sr_manifest_builder *builder, const struct sr_archive_digests *digests)
 {
-    Strongroom__Manifest *manifest = &draft->manifest;
-    draft->groups = sr_calloc(digests->group_count, sizeof(*draft->groups));
+    Strongroom__Manifest *manifest = &builder->manifest;
+    builder->groups = sr_calloc(digests->group_count, sizeof(*builder->groups));
     for (size_t i = 0; i < digests->group_count; i++) {
-        draft->groups[i] =
+        builder->groups[i] =
             lend(digests->groups + i * SR_ARCHIVE_DIGEST_BYTES, SR_ARCHIVE_DIGEST_BYTES);
     }
-    manifest->groups = draft->groups;
+    manifest->groups = builder->groups;
     manifest->n_groups = digests->group_count;
     manifest->size = digests->bytes;
     manifest->sha256 = lend(digests->sha256, SR_ARCHIVE_DIGEST_BYTES);
 }
 
-static void add_info(struct sr_manifest_draft *draft)
+static void add_info(struct sr_manifest_builder *builder)
 {
     static const uint8_t unknown[32];
-    Strongroom__Manifest *manifest = &draft->manifest;
-    const struct sr_archive_info *info = &draft->info;
+    Strongroom__Manifest *manifest = &builder->manifest;
+    const struct sr_archive_info *info = &builder->info;
     const struct sr_archive_header *header = &info->header;
     manifest->cluster_id = header->cluster_id;
     manifest->kind = (uint32_t)header->kind;
@@ -85,39 +85,39 @@ static void add_info(struct sr_manifest_draft *draft)
     }
 }
 
-void sr_manifest_draft_init(struct sr_manifest_draft *draft, uint64_t sequence,
+void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequence,
                             const struct sr_archive_info *info,
                             const struct sr_archive_digests *digests,
                             const struct sr_archive_keyring *keyring)
 {
-    memset(draft, 0, sizeof(*draft));
-    strongroom__manifest__init(&draft->manifest);
-    draft->info = *info;
-    draft->manifest.format = SR_MANIFEST_FORMAT;
-    draft->manifest.sequence = sequence;
-    add_info(draft);
-    add_digests(draft, digests);
-    add_keys(draft, keyring);
+    memset(builder, 0, sizeof(*builder));
+    strongroom__manifest__init(&builder->manifest);
+    builder->info = *info;
+    builder->manifest.format = SR_MANIFEST_FORMAT;
+    builder->manifest.sequence = sequence;
+    add_info(builder);
+    add_digests(builder, digests);
+    add_keys(builder, keyring);
     sr_object_name(info->header.cluster_id, info->header.kind, sequence, info->header.revision,
-                   SR_OBJECT_ARCHIVE, draft->object);
-    draft->manifest.object = draft->object;
+                   SR_OBJECT_ARCHIVE, builder->object);
+    builder->manifest.object = builder->object;
 }
 
-void sr_manifest_draft_follow(struct sr_manifest_draft *draft, uint64_t sequence,
+void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint64_t sequence,
                               const uint8_t sha256[SR_MANIFEST_HASH_BYTES])
 {
-    strongroom__manifest_link__init(&draft->previous);
-    draft->previous.sequence = sequence;
-    draft->previous.sha256 = lend(sha256, SR_MANIFEST_HASH_BYTES);
-    draft->manifest.previous = &draft->previous;
+    strongroom__manifest_link__init(&builder->previous);
+    builder->previous.sequence = sequence;
+    builder->previous.sha256 = lend(sha256, SR_MANIFEST_HASH_BYTES);
+    builder->manifest.previous = &builder->previous;
 }
 
-void sr_manifest_draft_close(struct sr_manifest_draft *draft)
+void sr_manifest_builder_close(struct sr_manifest_builder *builder)
 {
-    sr_free(draft->groups);
-    draft->groups = NULL;
-    draft->manifest.groups = NULL;
-    draft->manifest.n_groups = 0;
+    sr_free(builder->groups);
+    builder->groups = NULL;
+    builder->manifest.groups = NULL;
+    builder->manifest.n_groups = 0;
 }
 
 static int sign(const char *label, const ProtobufCMessage *message,

@@ -64,14 +64,14 @@ bool sr_object_parse(const char *name, struct sr_object_parts *ret);
 /* ---- One manifest ---- */
 
 /* A manifest that is being written. */
-struct sr_manifest_draft {
+struct sr_manifest_builder {
     Strongroom__Manifest manifest;
     Strongroom__ManifestLink previous;
     char object[SR_OBJECT_NAME_BYTES_MAX];
     uint8_t state_hash[32];
     ProtobufCBinaryData recovery_ids[SR_RECOVERY_KEYS_MAX];
     struct sr_archive_info info;
-    ProtobufCBinaryData *groups;                        /* freed by sr_manifest_draft_close */
+    ProtobufCBinaryData *groups;                        /* freed by sr_manifest_builder_close */
     Strongroom__FormerKey former[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
     Strongroom__FormerKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
@@ -79,15 +79,15 @@ struct sr_manifest_draft {
  * object name, and the key ids of @keyring. @digests and @keyring are borrowed until close. The caller
  * sets the rest of draft->manifest: cluster_name, member_id, target, base_archive_id, kept,
  * oldest_sequence, region, begun_ms, ended_ms, and newest_change_ms if it has a better value. */
-void sr_manifest_draft_init(struct sr_manifest_draft *draft, uint64_t sequence,
+void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequence,
                             const struct sr_archive_info *info,
                             const struct sr_archive_digests *digests,
                             const struct sr_archive_keyring *keyring);
 /* Chain the manifest to the one before it, of the same target and kind. Do not call this for the
  * first one. @sha256 is borrowed. */
-void sr_manifest_draft_follow(struct sr_manifest_draft *draft, uint64_t sequence,
+void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint64_t sequence,
                               const uint8_t sha256[SR_MANIFEST_HASH_BYTES]);
-void sr_manifest_draft_close(struct sr_manifest_draft *draft);
+void sr_manifest_builder_close(struct sr_manifest_builder *builder);
 
 /* Check @manifest, sign it with the Ed25519 key of @seed, and append the file to @ret_file. The
  * next manifest is chained to @ret_sha256. SR_INVALID: a field is missing or impossible.

@@ -40,24 +40,24 @@ static size_t count_before(const Strongroom__OffsiteRecord *catalog,
     return count;
 }
 
-void sr_signers_fill(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *catalog,
+void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__OffsiteRecord *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES])
 {
-    Strongroom__Manifest *manifest = &draft->manifest;
+    Strongroom__Manifest *manifest = &builder->manifest;
     size_t max =
         manifest->kind == SR_ARCHIVE_FULL ? SR_BACKUP_RETIRED_KEYS_MAX : SR_INCREMENTAL_RETIRED_KEYS_MAX;
     size_t before = count_before(catalog, signer);
     size_t first = before > max ? before - max : 0;
     sr_check(catalog->n_former <= SR_BACKUP_RETIRED_KEYS_MAX);
     for (size_t i = first; i < before; i++) {
-        Strongroom__FormerKey *former = &draft->former[i - first];
+        Strongroom__FormerKey *former = &builder->former[i - first];
         strongroom__former_key__init(former);
         former->public_key = catalog->former[i]->public_key;
         former->signature = catalog->former[i]->signature;
-        draft->former_list[i - first] = former;
+        builder->former_list[i - first] = former;
     }
     manifest->n_former_keys = before - first;
-    manifest->former_keys = draft->former_list;
+    manifest->former_keys = builder->former_list;
     for (size_t i = 0;
          manifest->kind == SR_ARCHIVE_FULL && manifest->n_former_keys > 0 && i < catalog->n_chain;
          i++) {

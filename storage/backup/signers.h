@@ -12,9 +12,9 @@
 /* Whether who signed @manifest came after @key, as @key and all between them have signed. */
 bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES]);
 
-/* Say in @draft who signed before @signer, as @catalog knows, and, in a full backup, which changes
- * were the last. Nothing while there was no other key. @catalog must outlive @draft. */
-void sr_signers_fill(struct sr_manifest_draft *draft, const Strongroom__OffsiteRecord *catalog,
+/* Say in @builder who signed before @signer, as @catalog knows, and, in a full backup, which changes
+ * were the last. Nothing while there was no other key. @catalog must outlive @builder. */
+void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__OffsiteRecord *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES]);
 
 #endif

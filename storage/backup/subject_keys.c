@@ -96,7 +96,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
                 const struct sr_backup_secret *secret, const Strongroom__OffsiteRecord *catalog,
                 struct sr_buf *file, struct sr_err *err)
 {
-    struct sr_manifest_draft signers = {.manifest = STRONGROOM__MANIFEST__INIT};
+    struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
     Strongroom__SubjectKeys body = STRONGROOM__SUBJECT_KEYS__INIT;
     uint8_t digest[SR_SHA256_BYTES];
     char object[SR_TARGET_NAME_MAX];

@@ -60,7 +60,7 @@ void sr_applying_free(struct sr_applying *applying)
     sr_statehash_free(applying->hash);
     sr_access_free(applying->access);
     sr_audit_description_close(&applying->audit.description);
-    sr_buf_wipe(&applying->audit.draft.bytes);
+    sr_buf_wipe(&applying->audit.builder.bytes);
     sr_free(applying->outcomes);
     sr_free(applying);
 }

@@ -33,11 +33,11 @@ static bool has_fact(const struct sr_store *store, unsigned fact)
 int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
 {
     struct sr_applying *applying = store->applying;
-    if (applying->audit.draft.count == 0) {
+    if (applying->audit.builder.count == 0) {
         return SR_OK;
     }
-    struct sr_audit_block block = sr_audit_draft_end(
-        &applying->audit.draft, &store->apply.audit.head, sr_audit_salt_key(store));
+    struct sr_audit_block block = sr_audit_builder_finish(
+        &applying->audit.builder, &store->apply.audit.head, sr_audit_salt_key(store));
     sr_audit_append(store, &block);
     sr_statehash_begin(applying->hash, store->apply.hash, store->apply.revision);
     sr_statehash_part(applying->hash, EVENT_BLOCK,
@@ -55,7 +55,7 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
     entry->revision = (uint64_t)store->apply.revision;
     for (;;) {
         *keys = sr_audit_keys_take(&rest, SR_AUDIT_FIELD_BYTES_MAX);
-        if (sr_audit_draft_add(&store->applying->audit.draft, entry)) {
+        if (sr_audit_builder_add(&store->applying->audit.builder, entry)) {
             status = sr_audit_end_block(store, err);
         }
         if (status != SR_OK || keys->size == 0 || sr_reader_left(&rest) == 0) {

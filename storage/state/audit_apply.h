@@ -19,7 +19,7 @@ struct sr_auditing {
     bool is_on;     /* before the command */
     bool is_silent; /* the command gets no entry: it has one already, or changes nothing */
     struct sr_audit_description description; /* of the command; executing it may add to this */
-    struct sr_audit_draft draft;
+    struct sr_audit_builder builder;
     uint64_t salt_epoch; /* of the record from which @salt_key was copied */
     uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES];
 };

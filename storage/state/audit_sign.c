@@ -14,7 +14,7 @@
 
 /* ---- Proofs ---- */
 
-struct draft {
+struct builder {
     Strongroom__V1__AuditProof said;
     struct sr_audit_link found[SR_AUDIT_LINKS_MAX];
     Strongroom__V1__AuditLink links[SR_AUDIT_LINKS_MAX];
@@ -24,48 +24,48 @@ struct draft {
 };
 
 /* The head alone shows that a chain was written anew. Links at even distances show from where. */
-static int add_links(struct draft *draft, struct sr_view *view, struct sr_err *err)
+static int add_links(struct builder *builder, struct sr_view *view, struct sr_err *err)
 {
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
     uint64_t last = cursor.span.base.number;
     uint64_t step = (cursor.span.head.number - last) / SR_AUDIT_LINKS_MAX + 1;
     int status = SR_OK;
-    draft->said.links = draft->link_list;
+    builder->said.links = builder->link_list;
     for (uint64_t i = 1; status == SR_OK && i <= SR_AUDIT_LINKS_MAX; i++) {
         status = sr_audit_seek(&cursor, cursor.span.base.number + i * step, err);
         if (status == SR_OK && cursor.at.number > last) {
-            size_t at = draft->said.n_links++;
+            size_t at = builder->said.n_links++;
             last = cursor.at.number;
-            draft->found[at] = cursor.at;
-            strongroom__v1__audit_link__init(&draft->links[at]);
-            draft->links[at].number = last;
-            draft->links[at].hash =
-                (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, draft->found[at].hash};
-            draft->link_list[at] = &draft->links[at];
+            builder->found[at] = cursor.at;
+            strongroom__v1__audit_link__init(&builder->links[at]);
+            builder->links[at].number = last;
+            builder->links[at].hash =
+                (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, builder->found[at].hash};
+            builder->link_list[at] = &builder->links[at];
         }
     }
     sr_audit_cursor_close(&cursor);
     return status;
 }
 
-static int sign_proof(struct sr_store *store, struct draft *draft, struct sr_buf *out,
+static int sign_proof(struct sr_store *store, struct builder *builder, struct sr_buf *out,
                       struct sr_err *err)
 {
     struct sr_backup_secret *secret = NULL;
     Strongroom__OffsiteRecord *record = NULL;
     int status = sr_store_backup_secret(store, &secret, err);
     status = status == SR_OK ? sr_store_catalog(store, &record, err) : status;
-    draft->said.former_keys = draft->former_list;
+    builder->said.former_keys = builder->former_list;
     for (size_t i = 0;
          status == SR_OK && i < record->n_former &&
          memcmp(record->former[i]->public_key.data, secret->public_key, SR_SIGNING_BYTES) != 0;
          i++) {
-        strongroom__former_key__init(&draft->former[i]);
-        draft->former[i].public_key = record->former[i]->public_key;
-        draft->former[i].signature = record->former[i]->signature;
-        draft->former_list[draft->said.n_former_keys++] = &draft->former[i];
+        strongroom__former_key__init(&builder->former[i]);
+        builder->former[i].public_key = record->former[i]->public_key;
+        builder->former[i].signature = record->former[i]->signature;
+        builder->former_list[builder->said.n_former_keys++] = &builder->former[i];
     }
-    status = status == SR_OK ? sr_audit_proof_sign(&draft->said, secret->signing_seed, out, err)
+    status = status == SR_OK ? sr_audit_proof_sign(&builder->said, secret->signing_seed, out, err)
                              : status;
     strongroom__offsite_record__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
@@ -74,22 +74,22 @@ static int sign_proof(struct sr_store *store, struct draft *draft, struct sr_buf
 
 int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err)
 {
-    struct draft draft = {.said = STRONGROOM__V1__AUDIT_PROOF__INIT};
+    struct builder builder = {.said = STRONGROOM__V1__AUDIT_PROOF__INIT};
     Strongroom__V1__AuditRecord *record = sr_store_audit(store);
     struct sr_view *view = NULL;
     int status = sr_view_open(store, &view, err);
     if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
         status = sr_err_set(err, SR_NOT_FOUND, "the audit record has just changed");
     }
-    status = status == SR_OK ? add_links(&draft, view, err) : status;
+    status = status == SR_OK ? add_links(&builder, view, err) : status;
     sr_view_close(view);
-    if (status == SR_OK && draft.said.n_links > 0) {
-        draft.said.cluster_id = store->options.cluster_id;
-        draft.said.member_id = store->options.member_id;
-        draft.said.time_ms = now_ms;
-        draft.said.mark = record->mark;
-        draft.said.expiry_mark = record->expiry_mark;
-        status = sign_proof(store, &draft, out, err);
+    if (status == SR_OK && builder.said.n_links > 0) {
+        builder.said.cluster_id = store->options.cluster_id;
+        builder.said.member_id = store->options.member_id;
+        builder.said.time_ms = now_ms;
+        builder.said.mark = record->mark;
+        builder.said.expiry_mark = record->expiry_mark;
+        status = sign_proof(store, &builder, out, err);
     }
     sr_audit_record_free(record);
     return sr_audit_judge(store, status, err);

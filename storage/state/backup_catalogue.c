@@ -9,12 +9,12 @@
 #include "storage/state/backup_draft.h"
 
 /* The newest proven snapshot of @target, which must survive for a disaster. 0: there is none. */
-static uint64_t last_tested(const struct sr_backup_draft *draft, const char *target)
+static uint64_t last_tested(const struct sr_catalog_builder *builder, const char *target)
 {
     uint64_t sequence = 0;
-    for (size_t i = 0; i < draft->catalog.n_entry; i++) {
-        if (draft->entries[i]->proven && strcmp(draft->entries[i]->target, target) == 0) {
-            sequence = draft->entries[i]->sequence; /* they are in order */
+    for (size_t i = 0; i < builder->catalog.n_entry; i++) {
+        if (builder->entries[i]->proven && strcmp(builder->entries[i]->target, target) == 0) {
+            sequence = builder->entries[i]->sequence; /* they are in order */
         }
     }
     return sequence;
@@ -30,18 +30,18 @@ static bool is_listed(const Strongroom__OffsitePrune *prune, uint64_t sequence)
     return false;
 }
 
-static void prune_entries(struct sr_backup_draft *draft, const Strongroom__OffsitePrune *prune)
+static void prune_entries(struct sr_catalog_builder *builder, const Strongroom__OffsitePrune *prune)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < draft->catalog.n_entry; i++) {
-        if (strcmp(draft->entries[i]->target, prune->target) == 0 &&
-            is_listed(prune, draft->entries[i]->sequence)) {
-            draft->changed = true;
+    for (size_t i = 0; i < builder->catalog.n_entry; i++) {
+        if (strcmp(builder->entries[i]->target, prune->target) == 0 &&
+            is_listed(prune, builder->entries[i]->sequence)) {
+            builder->changed = true;
         } else {
-            draft->entries[kept++] = draft->entries[i];
+            builder->entries[kept++] = builder->entries[i];
         }
     }
-    draft->catalog.n_entry = kept;
+    builder->catalog.n_entry = kept;
 }
 
 static uint64_t saturating_sub(uint64_t from, uint64_t by)
@@ -49,10 +49,10 @@ static uint64_t saturating_sub(uint64_t from, uint64_t by)
     return from > by ? from - by : 0;
 }
 
-static void prune_incrementals(struct sr_backup_draft *draft, const Strongroom__OffsitePrune *prune)
+static void prune_incrementals(struct sr_catalog_builder *builder, const Strongroom__OffsitePrune *prune)
 {
-    Strongroom__OffsiteChain *chain = &draft->chain;
-    if (!sr_backup_edit_chain(draft, prune->target, SR_ARCHIVE_INCREMENTAL) ||
+    Strongroom__OffsiteChain *chain = &builder->chain;
+    if (!sr_backup_edit_chain(builder, prune->target, SR_ARCHIVE_INCREMENTAL) ||
         chain->oldest_sequence == 0 || prune->changes_before <= chain->oldest_sequence) {
         return;
     }
@@ -68,98 +68,98 @@ static void prune_incrementals(struct sr_backup_draft *draft, const Strongroom__
     if (chain->since_revision != 0 && prune->changes_until > chain->since_revision) {
         chain->since_revision = prune->changes_until;
     }
-    draft->changed = true;
+    builder->changed = true;
 }
 
-enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_prune(struct sr_catalog_builder *builder,
                                   const Strongroom__OffsitePrune *prune)
 {
-    uint64_t tested = last_tested(draft, prune->target);
+    uint64_t tested = last_tested(builder, prune->target);
     if (tested != 0 && is_listed(prune, tested)) {
         return SR_API_BACKUP_INVALID;
     }
-    prune_entries(draft, prune);
+    prune_entries(builder, prune);
     if (prune->changes_before > 0) {
-        prune_incrementals(draft, prune);
+        prune_incrementals(builder, prune);
     }
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_backup_set_test_result(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
                                    const Strongroom__OffsiteProven *tested)
 {
-    size_t at = sr_backup_entry_position(draft, tested->target, tested->sequence);
-    if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, tested->target) != 0 ||
-        draft->entries[at]->sequence != tested->sequence ||
-        draft->entries[at]->archive_id.len != tested->archive_id.len ||
-        memcmp(draft->entries[at]->archive_id.data, tested->archive_id.data,
+    size_t at = sr_backup_entry_position(builder, tested->target, tested->sequence);
+    if (at == builder->catalog.n_entry || strcmp(builder->entries[at]->target, tested->target) != 0 ||
+        builder->entries[at]->sequence != tested->sequence ||
+        builder->entries[at]->archive_id.len != tested->archive_id.len ||
+        memcmp(builder->entries[at]->archive_id.data, tested->archive_id.data,
                tested->archive_id.len) != 0) {
         return SR_API_BACKUP_NOT_FOUND;
     }
     if (tested->now_ms == 0 || tested->good != (tested->reason[0] == 0)) {
         return SR_API_BACKUP_INVALID;
     }
-    draft->entry = *draft->entries[at];
-    draft->entries[at] = &draft->entry;
-    draft->entry.drilled_ms = tested->now_ms;
-    draft->entry.drill_duration_ms = tested->duration_ms;
-    draft->entry.proven = tested->good;
-    draft->entry.drill_failure = sr_backup_copy_reason(draft, tested->reason);
-    draft->changed = true;
+    builder->entry = *builder->entries[at];
+    builder->entries[at] = &builder->entry;
+    builder->entry.drilled_ms = tested->now_ms;
+    builder->entry.drill_duration_ms = tested->duration_ms;
+    builder->entry.proven = tested->good;
+    builder->entry.drill_failure = sr_backup_copy_reason(builder, tested->reason);
+    builder->changed = true;
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_backup_set_missing(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
                                     const Strongroom__OffsiteMissing *missing)
 {
     if (missing->sequence == 0) {
-        Strongroom__OffsiteChain *chain = &draft->chain;
-        if (!sr_backup_edit_chain(draft, missing->target, SR_ARCHIVE_INCREMENTAL)) {
+        Strongroom__OffsiteChain *chain = &builder->chain;
+        if (!sr_backup_edit_chain(builder, missing->target, SR_ARCHIVE_INCREMENTAL)) {
             return SR_API_BACKUP_NOT_FOUND;
         }
-        draft->changed = missing->changes_until > chain->since_revision;
-        chain->since_revision = draft->changed ? missing->changes_until : chain->since_revision;
+        builder->changed = missing->changes_until > chain->since_revision;
+        chain->since_revision = builder->changed ? missing->changes_until : chain->since_revision;
         return SR_API_NONE;
     }
-    size_t at = sr_backup_entry_position(draft, missing->target, missing->sequence);
-    if (at == draft->catalog.n_entry || strcmp(draft->entries[at]->target, missing->target) != 0 ||
-        draft->entries[at]->sequence != missing->sequence) {
+    size_t at = sr_backup_entry_position(builder, missing->target, missing->sequence);
+    if (at == builder->catalog.n_entry || strcmp(builder->entries[at]->target, missing->target) != 0 ||
+        builder->entries[at]->sequence != missing->sequence) {
         return SR_API_BACKUP_NOT_FOUND;
     }
-    if ((draft->entries[at]->missing_ms != 0) != (missing->now_ms != 0)) {
-        draft->entry = *draft->entries[at];
-        draft->entry.missing_ms = missing->now_ms;
-        draft->entries[at] = &draft->entry;
-        draft->changed = true;
+    if ((builder->entries[at]->missing_ms != 0) != (missing->now_ms != 0)) {
+        builder->entry = *builder->entries[at];
+        builder->entry.missing_ms = missing->now_ms;
+        builder->entries[at] = &builder->entry;
+        builder->changed = true;
     }
     return SR_API_NONE;
 }
 
 /* The sequence numbers of a forgotten target are never used again, as its objects may still
  * exist. */
-enum sr_api_error sr_backup_remove_target(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
                                    const Strongroom__OffsiteForget *removal)
 {
-    Strongroom__OffsiteRecord *catalog = &draft->catalog;
+    Strongroom__OffsiteRecord *catalog = &builder->catalog;
     size_t claims = 0;
     size_t chains = 0;
     size_t entries = 0;
     for (size_t i = 0; i < catalog->n_claim; i++) {
-        if (strcmp(draft->claims[i]->target, removal->target) != 0) {
-            draft->claims[claims++] = draft->claims[i];
+        if (strcmp(builder->claims[i]->target, removal->target) != 0) {
+            builder->claims[claims++] = builder->claims[i];
         }
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__OffsiteChain *chain = draft->chains[i];
+        const Strongroom__OffsiteChain *chain = builder->chains[i];
         if (strcmp(chain->target, removal->target) != 0) {
-            draft->chains[chains++] = draft->chains[i];
+            builder->chains[chains++] = builder->chains[i];
         } else if (chain->claimed_sequence > catalog->forgotten_sequence) {
             catalog->forgotten_sequence = chain->claimed_sequence;
         }
     }
     for (size_t i = 0; i < catalog->n_entry; i++) {
-        if (strcmp(draft->entries[i]->target, removal->target) != 0) {
-            draft->entries[entries++] = draft->entries[i];
+        if (strcmp(builder->entries[i]->target, removal->target) != 0) {
+            builder->entries[entries++] = builder->entries[i];
         }
     }
     if (chains == catalog->n_chain) { /* claims and entries have one */
@@ -168,6 +168,6 @@ enum sr_api_error sr_backup_remove_target(struct sr_backup_draft *draft,
     catalog->n_claim = claims;
     catalog->n_chain = chains;
     catalog->n_entry = entries;
-    draft->changed = true;
+    builder->changed = true;
     return SR_API_NONE;
 }

@@ -44,83 +44,83 @@ static char *empty_string(void)
 
 /* ---- Finding, editing ---- */
 
-static size_t find_claim(const struct sr_backup_draft *draft, uint64_t number)
+static size_t find_claim(const struct sr_catalog_builder *builder, uint64_t number)
 {
     size_t at = 0;
-    while (at < draft->catalog.n_claim && draft->claims[at]->number != number) {
+    while (at < builder->catalog.n_claim && builder->claims[at]->number != number) {
         at++;
     }
     return at;
 }
 
-static void edit_claim(struct sr_backup_draft *draft, size_t at)
+static void edit_claim(struct sr_catalog_builder *builder, size_t at)
 {
-    draft->claim = *draft->claims[at];
-    draft->claims[at] = &draft->claim;
+    builder->claim = *builder->claims[at];
+    builder->claims[at] = &builder->claim;
 }
 
-static void drop_claim(struct sr_backup_draft *draft, size_t at)
+static void drop_claim(struct sr_catalog_builder *builder, size_t at)
 {
-    draft->catalog.n_claim--;
-    memmove(&draft->claims[at], &draft->claims[at + 1],
-            (draft->catalog.n_claim - at) * sizeof(draft->claims[0]));
+    builder->catalog.n_claim--;
+    memmove(&builder->claims[at], &builder->claims[at + 1],
+            (builder->catalog.n_claim - at) * sizeof(builder->claims[0]));
 }
 
 /* Whether @target would be one target more than the record may have. */
-static bool exceeds_target_limit(const struct sr_backup_draft *draft, const char *target)
+static bool exceeds_target_limit(const struct sr_catalog_builder *builder, const char *target)
 {
     size_t targets = 0;
-    for (size_t i = 0; i < draft->catalog.n_chain; i++) {
-        const char *own = draft->chains[i]->target;
+    for (size_t i = 0; i < builder->catalog.n_chain; i++) {
+        const char *own = builder->chains[i]->target;
         if (strcmp(own, target) == 0) {
             return false;
         }
-        targets += i == 0 || strcmp(own, draft->chains[i - 1]->target) != 0;
+        targets += i == 0 || strcmp(own, builder->chains[i - 1]->target) != 0;
     }
     return targets >= SR_BACKUP_TARGETS_MAX;
 }
 
-static void add_chain(struct sr_backup_draft *draft, char *target, uint32_t kind)
+static void add_chain(struct sr_catalog_builder *builder, char *target, uint32_t kind)
 {
-    size_t at = sr_backup_chain_position(draft, target, kind);
-    sr_check(draft->catalog.n_chain < SR_BACKUP_CHAINS_MAX);
-    memmove(&draft->chains[at + 1], &draft->chains[at],
-            (draft->catalog.n_chain - at) * sizeof(draft->chains[0]));
-    strongroom__offsite_chain__init(&draft->chain);
-    draft->chain.target = target;
-    draft->chain.kind = kind;
-    draft->chain.claimed_sequence = draft->catalog.forgotten_sequence;
-    draft->chains[at] = &draft->chain;
-    draft->catalog.n_chain++;
+    size_t at = sr_backup_chain_position(builder, target, kind);
+    sr_check(builder->catalog.n_chain < SR_BACKUP_CHAINS_MAX);
+    memmove(&builder->chains[at + 1], &builder->chains[at],
+            (builder->catalog.n_chain - at) * sizeof(builder->chains[0]));
+    strongroom__offsite_chain__init(&builder->chain);
+    builder->chain.target = target;
+    builder->chain.kind = kind;
+    builder->chain.claimed_sequence = builder->catalog.forgotten_sequence;
+    builder->chains[at] = &builder->chain;
+    builder->catalog.n_chain++;
 }
 
 /* ---- Claims ---- */
 
-static void record_failure(struct sr_backup_draft *draft, uint64_t now_ms, char *reason)
+static void record_failure(struct sr_catalog_builder *builder, uint64_t now_ms, char *reason)
 {
-    draft->chain.failed++;
-    draft->chain.failed_ms = now_ms;
-    draft->chain.failure = reason;
+    builder->chain.failed++;
+    builder->chain.failed_ms = now_ms;
+    builder->chain.failure = reason;
 }
 
-static void fill_claim(struct sr_backup_draft *draft, const Strongroom__OffsiteClaimChange *request)
+static void fill_claim(struct sr_catalog_builder *builder, const Strongroom__OffsiteClaimChange *request)
 {
-    strongroom__offsite_claim__init(&draft->claim);
-    draft->claim.target = request->target;
-    draft->claim.kind = request->kind;
-    draft->claim.number = ++draft->catalog.claims;
-    draft->claim.member_id = request->member_id;
-    draft->claim.token = request->token;
-    draft->claim.sequence = ++draft->chain.claimed_sequence;
-    draft->claim.begun_ms = request->now_ms;
-    draft->changed = true;
+    strongroom__offsite_claim__init(&builder->claim);
+    builder->claim.target = request->target;
+    builder->claim.kind = request->kind;
+    builder->claim.number = ++builder->catalog.claims;
+    builder->claim.member_id = request->member_id;
+    builder->claim.token = request->token;
+    builder->claim.sequence = ++builder->chain.claimed_sequence;
+    builder->claim.begun_ms = request->now_ms;
+    builder->changed = true;
 }
 
-static enum sr_api_error take_over(struct sr_backup_draft *draft, size_t at,
+static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at,
                                    const Strongroom__OffsiteClaimChange *request)
 {
     static const char reason[] = "the member that shipped went away";
-    const Strongroom__OffsiteClaim *before = draft->claims[at];
+    const Strongroom__OffsiteClaim *before = builder->claims[at];
     if (before->member_id == request->member_id && before->token == request->token) {
         return SR_API_NONE; /* the same proposal, repeated */
     }
@@ -128,108 +128,108 @@ static enum sr_api_error take_over(struct sr_backup_draft *draft, size_t at,
         before->renewals != request->replaces_renewals) {
         return SR_API_BACKUP_CLAIMED;
     }
-    if (!sr_backup_edit_chain(draft, request->target, request->kind)) {
+    if (!sr_backup_edit_chain(builder, request->target, request->kind)) {
         return SR_API_BACKUP_INVALID;
     }
-    record_failure(draft, request->now_ms, sr_backup_copy_reason(draft, reason));
-    fill_claim(draft, request);
-    draft->claims[at] = &draft->claim;
+    record_failure(builder, request->now_ms, sr_backup_copy_reason(builder, reason));
+    fill_claim(builder, request);
+    builder->claims[at] = &builder->claim;
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_claim(struct sr_backup_draft *draft,
+static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
                                       const Strongroom__OffsiteClaimChange *request)
 {
     if (!is_valid_target(request->target) || !is_valid_kind(request->kind) || request->member_id == 0) {
         return SR_API_BACKUP_INVALID;
     }
-    size_t at = sr_backup_claim_position(draft, request->target, request->kind);
-    if (at < draft->catalog.n_claim &&
-        sr_backup_compare(draft->claims[at]->target, draft->claims[at]->kind, request->target,
+    size_t at = sr_backup_claim_position(builder, request->target, request->kind);
+    if (at < builder->catalog.n_claim &&
+        sr_backup_compare(builder->claims[at]->target, builder->claims[at]->kind, request->target,
                           request->kind) == 0) {
-        return take_over(draft, at, request);
+        return take_over(builder, at, request);
     }
     if (request->replaces_number != 0) {
         return SR_API_BACKUP_CLAIMED; /* the claim to replace has ended meanwhile */
     }
-    if (exceeds_target_limit(draft, request->target) ||
-        (request->kind == SR_ARCHIVE_FULL && draft->catalog.n_entry == SR_BACKUP_ENTRIES_MAX)) {
+    if (exceeds_target_limit(builder, request->target) ||
+        (request->kind == SR_ARCHIVE_FULL && builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX)) {
         return SR_API_BACKUP_CATALOG_FULL;
     }
-    if (!sr_backup_edit_chain(draft, request->target, request->kind)) {
-        add_chain(draft, request->target, request->kind);
+    if (!sr_backup_edit_chain(builder, request->target, request->kind)) {
+        add_chain(builder, request->target, request->kind);
     }
-    sr_check(draft->catalog.n_claim < SR_BACKUP_CHAINS_MAX); /* at most one for each chain */
-    memmove(&draft->claims[at + 1], &draft->claims[at],
-            (draft->catalog.n_claim - at) * sizeof(draft->claims[0]));
-    draft->catalog.n_claim++;
-    fill_claim(draft, request);
-    draft->claims[at] = &draft->claim;
+    sr_check(builder->catalog.n_claim < SR_BACKUP_CHAINS_MAX); /* at most one for each chain */
+    memmove(&builder->claims[at + 1], &builder->claims[at],
+            (builder->catalog.n_claim - at) * sizeof(builder->claims[0]));
+    builder->catalog.n_claim++;
+    fill_claim(builder, request);
+    builder->claims[at] = &builder->claim;
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_renew(struct sr_backup_draft *draft,
+static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
                                       const Strongroom__OffsiteRenew *renew)
 {
-    size_t at = find_claim(draft, renew->number);
-    if (at == draft->catalog.n_claim) {
+    size_t at = find_claim(builder, renew->number);
+    if (at == builder->catalog.n_claim) {
         return SR_API_BACKUP_CLAIM_LOST;
     }
-    edit_claim(draft, at);
-    draft->claim.renewals++;
-    draft->changed = true;
+    edit_claim(builder, at);
+    builder->claim.renewals++;
+    builder->changed = true;
     return SR_API_NONE;
 }
 
 /* Set the place of a chain. Only before its first backup: later the place never changes. */
-static enum sr_api_error apply_prefix(struct sr_backup_draft *draft,
+static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
                                       const Strongroom__OffsitePlace *prefix)
 {
-    size_t at = find_claim(draft, prefix->number);
-    if (at == draft->catalog.n_claim) {
+    size_t at = find_claim(builder, prefix->number);
+    if (at == builder->catalog.n_claim) {
         return SR_API_BACKUP_CLAIM_LOST;
     }
-    edit_claim(draft, at);
-    if (!sr_backup_edit_chain(draft, draft->claim.target, draft->claim.kind) ||
-        draft->chain.last_sequence != 0 || prefix->after_sequence == UINT64_MAX ||
+    edit_claim(builder, at);
+    if (!sr_backup_edit_chain(builder, builder->claim.target, builder->claim.kind) ||
+        builder->chain.last_sequence != 0 || prefix->after_sequence == UINT64_MAX ||
         prefix->place == 0) {
         return SR_API_BACKUP_INVALID;
     }
-    draft->chain.place = prefix->place;
-    draft->chain.first_sequence = prefix->after_sequence;
-    if (prefix->after_sequence >= draft->claim.sequence) {
-        draft->chain.claimed_sequence = prefix->after_sequence + 1;
-        draft->claim.sequence = draft->chain.claimed_sequence;
+    builder->chain.place = prefix->place;
+    builder->chain.first_sequence = prefix->after_sequence;
+    if (prefix->after_sequence >= builder->claim.sequence) {
+        builder->chain.claimed_sequence = prefix->after_sequence + 1;
+        builder->claim.sequence = builder->chain.claimed_sequence;
     }
-    draft->changed = true;
+    builder->changed = true;
     return SR_API_NONE;
 }
 
 /* ---- Backups ---- */
 
-static void add_entry(struct sr_backup_draft *draft, const Strongroom__OffsiteComplete *completion)
+static void add_entry(struct sr_catalog_builder *builder, const Strongroom__OffsiteComplete *completion)
 {
-    const Strongroom__OffsiteClaim *claim = &draft->claim;
-    size_t at = sr_backup_entry_position(draft, claim->target, claim->sequence);
-    sr_check(draft->catalog.n_entry < SR_BACKUP_ENTRIES_MAX);
-    memmove(&draft->entries[at + 1], &draft->entries[at],
-            (draft->catalog.n_entry - at) * sizeof(draft->entries[0]));
-    strongroom__offsite_entry__init(&draft->entry);
-    draft->entry.target = claim->target;
-    draft->entry.sequence = claim->sequence;
-    draft->entry.member_id = claim->member_id;
-    draft->entry.archive_id = completion->archive_id;
-    draft->entry.manifest_sha256 = completion->manifest_sha256;
-    draft->entry.revision = completion->until_revision;
-    draft->entry.index = completion->index;
-    draft->entry.size = completion->size;
-    draft->entry.begun_ms = claim->begun_ms;
-    draft->entry.ended_ms = completion->ended_ms;
-    draft->entry.newest_change_ms = completion->dates_entry ? completion->newest_change_ms : 0;
-    draft->entry.locked_until_ms = completion->locked_until_ms;
-    draft->entry.state_hash = completion->state_hash;
-    draft->entries[at] = &draft->entry;
-    draft->catalog.n_entry++;
+    const Strongroom__OffsiteClaim *claim = &builder->claim;
+    size_t at = sr_backup_entry_position(builder, claim->target, claim->sequence);
+    sr_check(builder->catalog.n_entry < SR_BACKUP_ENTRIES_MAX);
+    memmove(&builder->entries[at + 1], &builder->entries[at],
+            (builder->catalog.n_entry - at) * sizeof(builder->entries[0]));
+    strongroom__offsite_entry__init(&builder->entry);
+    builder->entry.target = claim->target;
+    builder->entry.sequence = claim->sequence;
+    builder->entry.member_id = claim->member_id;
+    builder->entry.archive_id = completion->archive_id;
+    builder->entry.manifest_sha256 = completion->manifest_sha256;
+    builder->entry.revision = completion->until_revision;
+    builder->entry.index = completion->index;
+    builder->entry.size = completion->size;
+    builder->entry.begun_ms = claim->begun_ms;
+    builder->entry.ended_ms = completion->ended_ms;
+    builder->entry.newest_change_ms = completion->dates_entry ? completion->newest_change_ms : 0;
+    builder->entry.locked_until_ms = completion->locked_until_ms;
+    builder->entry.state_hash = completion->state_hash;
+    builder->entries[at] = &builder->entry;
+    builder->catalog.n_entry++;
 }
 
 /* Remember since when backups are sealed for the current recovery keys. Whoever has only these keys
@@ -245,12 +245,12 @@ static void record_recovery_keys(Strongroom__OffsiteChain *chain, const Protobuf
     }
 }
 
-static void advance_chain(struct sr_backup_draft *draft, const Strongroom__OffsiteComplete *completion)
+static void advance_chain(struct sr_catalog_builder *builder, const Strongroom__OffsiteComplete *completion)
 {
-    Strongroom__OffsiteChain *chain = &draft->chain;
+    Strongroom__OffsiteChain *chain = &builder->chain;
     record_recovery_keys(chain, &completion->keys);
     int64_t before = chain->until_revision;
-    chain->last_sequence = draft->claim.sequence;
+    chain->last_sequence = builder->claim.sequence;
     chain->last_manifest_sha256 = completion->manifest_sha256;
     chain->until_revision = completion->until_revision;
     chain->audit_until = completion->audit_until;
@@ -289,82 +289,82 @@ static bool is_duplicate(const Strongroom__OffsiteChain *chain,
                   completion->manifest_sha256.len) == 0;
 }
 
-static enum sr_api_error apply_complete(struct sr_backup_draft *draft,
+static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
                                          const Strongroom__OffsiteComplete *completion)
 {
-    size_t at = find_claim(draft, completion->number);
-    if (at == draft->catalog.n_claim) {
+    size_t at = find_claim(builder, completion->number);
+    if (at == builder->catalog.n_claim) {
         return SR_API_BACKUP_CLAIM_LOST;
     }
-    edit_claim(draft, at);
+    edit_claim(builder, at);
     if (!is_valid_completion(completion) ||
-        !sr_backup_edit_chain(draft, draft->claim.target, draft->claim.kind) ||
-        completion->until_revision < draft->chain.until_revision) {
+        !sr_backup_edit_chain(builder, builder->claim.target, builder->claim.kind) ||
+        completion->until_revision < builder->chain.until_revision) {
         return SR_API_BACKUP_INVALID;
     }
-    if (is_duplicate(&draft->chain, completion)) {
+    if (is_duplicate(&builder->chain, completion)) {
         return SR_API_NONE;
     }
-    if (draft->claim.kind == SR_ARCHIVE_FULL && draft->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
+    if (builder->claim.kind == SR_ARCHIVE_FULL && builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
         return SR_API_BACKUP_CATALOG_FULL;
     }
-    sr_backup_compare_clocks(draft, completion);
-    if (draft->claim.kind == SR_ARCHIVE_FULL) {
-        add_entry(draft, completion);
+    sr_backup_compare_clocks(builder, completion);
+    if (builder->claim.kind == SR_ARCHIVE_FULL) {
+        add_entry(builder, completion);
     }
-    advance_chain(draft, completion);
+    advance_chain(builder, completion);
     if (completion->go_on) {
-        draft->claim.sequence = ++draft->chain.claimed_sequence;
-        draft->claim.begun_ms = completion->ended_ms;
-        draft->claim.renewals++;
+        builder->claim.sequence = ++builder->chain.claimed_sequence;
+        builder->claim.begun_ms = completion->ended_ms;
+        builder->claim.renewals++;
     } else {
-        drop_claim(draft, at);
+        drop_claim(builder, at);
     }
-    draft->changed = true;
+    builder->changed = true;
     return SR_API_NONE;
 }
 
-static enum sr_api_error apply_fail(struct sr_backup_draft *draft,
+static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
                                      const Strongroom__OffsiteFail *fail)
 {
-    size_t at = find_claim(draft, fail->number);
-    if (at == draft->catalog.n_claim) {
+    size_t at = find_claim(builder, fail->number);
+    if (at == builder->catalog.n_claim) {
         return SR_API_BACKUP_CLAIM_LOST;
     }
     if (fail->reason[0] == 0 ||
-        !sr_backup_edit_chain(draft, draft->claims[at]->target, draft->claims[at]->kind)) {
+        !sr_backup_edit_chain(builder, builder->claims[at]->target, builder->claims[at]->kind)) {
         return SR_API_BACKUP_INVALID;
     }
-    record_failure(draft, fail->now_ms, sr_backup_copy_reason(draft, fail->reason));
-    drop_claim(draft, at);
-    draft->changed = true;
+    record_failure(builder, fail->now_ms, sr_backup_copy_reason(builder, fail->reason));
+    drop_claim(builder, at);
+    builder->changed = true;
     return SR_API_NONE;
 }
 
 /* ---- All of it ---- */
 
-static enum sr_api_error change_draft(struct sr_backup_draft *draft,
+static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
                                       const Strongroom__OffsiteChange *command)
 {
     switch (command->change_case) {
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM:
-        return apply_claim(draft, command->claim);
+        return apply_claim(builder, command->claim);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW:
-        return apply_renew(draft, command->renew);
+        return apply_renew(builder, command->renew);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE:
-        return apply_complete(draft, command->complete);
+        return apply_complete(builder, command->complete);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL:
-        return apply_fail(draft, command->fail);
+        return apply_fail(builder, command->fail);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE:
-        return sr_backup_prune(draft, command->prune);
+        return sr_backup_prune(builder, command->prune);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN:
-        return sr_backup_set_test_result(draft, command->proven);
+        return sr_backup_set_test_result(builder, command->proven);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET:
-        return sr_backup_remove_target(draft, command->forget);
+        return sr_backup_remove_target(builder, command->forget);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING:
-        return sr_backup_set_missing(draft, command->missing);
+        return sr_backup_set_missing(builder, command->missing);
     case STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE:
-        return apply_prefix(draft, command->place);
+        return apply_prefix(builder, command->place);
     default:
         return SR_API_BACKUP_INVALID;
     }
@@ -375,13 +375,13 @@ enum sr_api_error sr_backup_execute(const Strongroom__OffsiteRecord *catalog,
                                    struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
-    struct sr_backup_draft draft;
-    sr_backup_draft_init(&draft, catalog);
-    enum sr_api_error error = change_draft(&draft, command);
-    if (error == SR_API_NONE && draft.changed) {
-        draft.catalog.epoch++;
-        size_t size = strongroom__offsite_record__get_packed_size(&draft.catalog);
-        (void)strongroom__offsite_record__pack(&draft.catalog, sr_buf_extend(ret_packed, size));
+    struct sr_catalog_builder builder;
+    sr_catalog_builder_init(&builder, catalog);
+    enum sr_api_error error = apply_to_builder(&builder, command);
+    if (error == SR_API_NONE && builder.changed) {
+        builder.catalog.epoch++;
+        size_t size = strongroom__offsite_record__get_packed_size(&builder.catalog);
+        (void)strongroom__offsite_record__pack(&builder.catalog, sr_buf_extend(ret_packed, size));
     }
     return error;
 }

@@ -16,7 +16,7 @@
 
 #define SR_BACKUP_CHAINS_MAX ((size_t)2 * SR_BACKUP_TARGETS_MAX) /* one for each kind */
 
-struct sr_backup_draft {
+struct sr_catalog_builder {
     Strongroom__OffsiteRecord catalog;
     Strongroom__OffsiteClaim *claims[SR_BACKUP_CHAINS_MAX];
     Strongroom__OffsiteChain *chains[SR_BACKUP_CHAINS_MAX];
@@ -28,37 +28,37 @@ struct sr_backup_draft {
     bool changed;
 };
 
-/* @catalog must outlive @draft, and be within its bounds. */
-void sr_backup_draft_init(struct sr_backup_draft *draft, const Strongroom__OffsiteRecord *catalog);
+/* @catalog must outlive @builder, and be within its bounds. */
+void sr_catalog_builder_init(struct sr_catalog_builder *builder, const Strongroom__OffsiteRecord *catalog);
 
 /* By target, then by kind. */
 int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint32_t other_kind);
 /* The position of a claim, chain or entry, or the position where it would be inserted. */
-size_t sr_backup_claim_position(const struct sr_backup_draft *draft, const char *target,
+size_t sr_backup_claim_position(const struct sr_catalog_builder *builder, const char *target,
                              uint32_t kind);
-size_t sr_backup_chain_position(const struct sr_backup_draft *draft, const char *target,
+size_t sr_backup_chain_position(const struct sr_catalog_builder *builder, const char *target,
                              uint32_t kind);
-size_t sr_backup_entry_position(const struct sr_backup_draft *draft, const char *target,
+size_t sr_backup_entry_position(const struct sr_catalog_builder *builder, const char *target,
                              uint64_t sequence);
 /* Copy the chain of @target and @kind to draft->chain, where it can be changed. False: there is
  * none. */
-bool sr_backup_edit_chain(struct sr_backup_draft *draft, const char *target, uint32_t kind);
+bool sr_backup_edit_chain(struct sr_catalog_builder *builder, const char *target, uint32_t kind);
 /* A copy of @reason. If it is too long, it is cut between two characters. */
-char *sr_backup_copy_reason(struct sr_backup_draft *draft, const char *reason);
+char *sr_backup_copy_reason(struct sr_catalog_builder *builder, const char *reason);
 
 /* If the times in @completion contradict those of earlier backups, remember that (backup_window.c).
- * @draft must already have the claim, but not yet the results of @completion. */
-void sr_backup_compare_clocks(struct sr_backup_draft *draft,
+ * @builder must already have the claim, but not yet the results of @completion. */
+void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
                               const Strongroom__OffsiteComplete *completion);
 
 /* Changes of the catalogue (backup_catalogue.c). */
-enum sr_api_error sr_backup_prune(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_prune(struct sr_catalog_builder *builder,
                                   const Strongroom__OffsitePrune *prune);
-enum sr_api_error sr_backup_set_test_result(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
                                    const Strongroom__OffsiteProven *tested);
-enum sr_api_error sr_backup_set_missing(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
                                     const Strongroom__OffsiteMissing *missing);
-enum sr_api_error sr_backup_remove_target(struct sr_backup_draft *draft,
+enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
                                    const Strongroom__OffsiteForget *removal);
 
 #endif

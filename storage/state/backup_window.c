@@ -33,12 +33,12 @@ static bool is_later(uint64_t ms, uint64_t than_ms)
 
 /* Whether the times of @completion contradict earlier backups. Whatever was completed earlier, or holds
  * fewer revisions, must have earlier times. */
-static bool has_clock_conflict(const struct sr_backup_draft *draft,
+static bool has_clock_conflict(const struct sr_catalog_builder *builder,
                         const Strongroom__OffsiteComplete *completion)
 {
-    const Strongroom__OffsiteRecord *catalog = &draft->catalog;
+    const Strongroom__OffsiteRecord *catalog = &builder->catalog;
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__OffsiteChain *chain = draft->chains[i];
+        const Strongroom__OffsiteChain *chain = builder->chains[i];
         if (chain->kind == SR_ARCHIVE_INCREMENTAL &&
             (is_later(chain->newest_change_ms, completion->ended_ms) ||
              (chain->until_revision <= completion->until_revision &&
@@ -46,8 +46,8 @@ static bool has_clock_conflict(const struct sr_backup_draft *draft,
             return true;
         }
     }
-    for (size_t i = 0; i < catalog->n_entry && draft->claim.kind == SR_ARCHIVE_INCREMENTAL; i++) {
-        const Strongroom__OffsiteEntry *entry = draft->entries[i];
+    for (size_t i = 0; i < catalog->n_entry && builder->claim.kind == SR_ARCHIVE_INCREMENTAL; i++) {
+        const Strongroom__OffsiteEntry *entry = builder->entries[i];
         bool includes_it = entry->revision >= completion->until_revision;
         /* Of level 5, as members of a lower one must come to the same record. */
         bool is_base = entry->newest_change_ms > 0 && entry->revision >= completion->since_revision &&
@@ -61,12 +61,12 @@ static bool has_clock_conflict(const struct sr_backup_draft *draft,
 }
 
 /* Without keys, @completion comes from a feature level below 4, and there is nothing to compare. */
-void sr_backup_compare_clocks(struct sr_backup_draft *draft,
+void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
                               const Strongroom__OffsiteComplete *completion)
 {
-    if (completion->keys.len > 0 && completion->until_revision > draft->catalog.clocks_revision &&
-        has_clock_conflict(draft, completion)) {
-        draft->catalog.clocks_revision = completion->until_revision;
+    if (completion->keys.len > 0 && completion->until_revision > builder->catalog.clocks_revision &&
+        has_clock_conflict(builder, completion)) {
+        builder->catalog.clocks_revision = completion->until_revision;
     }
 }
 

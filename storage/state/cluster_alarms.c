@@ -28,46 +28,46 @@ bool sr_cluster_alarm_is_before(const Strongroom__AlarmRecord *a, const Strongro
     return a->member_id < b->member_id || (a->member_id == b->member_id && a->alarm < b->alarm);
 }
 
-enum sr_api_error sr_cluster_raise(struct sr_cluster_draft *draft,
+enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmRecord *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
     }
-    if (alarm->member_id != 0 && sr_cluster_member(&draft->record, alarm->member_id) == NULL) {
+    if (alarm->member_id != 0 && sr_cluster_member(&builder->record, alarm->member_id) == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
     }
-    if (find_alarm(&draft->record, alarm) < draft->record.n_alarms) {
+    if (find_alarm(&builder->record, alarm) < builder->record.n_alarms) {
         return SR_API_NONE;
     }
-    sr_check(draft->record.n_alarms < SR_ALARMS_MAX); /* each is there only once */
-    draft->alarm = *alarm;
-    if (draft->alarm.index == 0) {
-        draft->alarm.index = draft->index;
+    sr_check(builder->record.n_alarms < SR_ALARMS_MAX); /* each is there only once */
+    builder->alarm = *alarm;
+    if (builder->alarm.index == 0) {
+        builder->alarm.index = builder->index;
     }
-    size_t at = draft->record.n_alarms++;
-    for (; at > 0 && sr_cluster_alarm_is_before(alarm, draft->alarms[at - 1]); at--) {
-        draft->alarms[at] = draft->alarms[at - 1];
+    size_t at = builder->record.n_alarms++;
+    for (; at > 0 && sr_cluster_alarm_is_before(alarm, builder->alarms[at - 1]); at--) {
+        builder->alarms[at] = builder->alarms[at - 1];
     }
-    draft->alarms[at] = &draft->alarm;
-    draft->changed = true;
+    builder->alarms[at] = &builder->alarm;
+    builder->changed = true;
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_cluster_clear(struct sr_cluster_draft *draft,
+enum sr_api_error sr_cluster_clear(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmRecord *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
     }
-    size_t at = find_alarm(&draft->record, alarm);
-    if (at == draft->record.n_alarms) {
+    size_t at = find_alarm(&builder->record, alarm);
+    if (at == builder->record.n_alarms) {
         return SR_API_NONE;
     }
-    draft->record.n_alarms--;
-    for (; at < draft->record.n_alarms; at++) {
-        draft->alarms[at] = draft->alarms[at + 1];
+    builder->record.n_alarms--;
+    for (; at < builder->record.n_alarms; at++) {
+        builder->alarms[at] = builder->alarms[at + 1];
     }
-    draft->changed = true;
+    builder->changed = true;
     return SR_API_NONE;
 }

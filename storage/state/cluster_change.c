@@ -75,28 +75,28 @@ static size_t count_voters(const Strongroom__ClusterRecord *record)
 /* ---- Members ---- */
 
 /* Copy the member @id to draft->member, where it can be changed. */
-static bool edit_member(struct sr_cluster_draft *draft, uint64_t id)
+static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
 {
-    size_t at = find_member(&draft->record, id);
-    if (at == draft->record.n_members) {
+    size_t at = find_member(&builder->record, id);
+    if (at == builder->record.n_members) {
         return false;
     }
-    draft->member = *draft->members[at];
-    draft->members[at] = &draft->member;
+    builder->member = *builder->members[at];
+    builder->members[at] = &builder->member;
     return true;
 }
 
-static void insert_member(struct sr_cluster_draft *draft, const Strongroom__MemberRecord *member)
+static void insert_member(struct sr_membership_builder *builder, const Strongroom__MemberRecord *member)
 {
-    sr_check(draft->record.n_members < SR_MEMBERS_MAX);
-    size_t at = draft->record.n_members++;
-    draft->member = *member;
-    while (at > 0 && draft->members[at - 1]->id > member->id) {
-        draft->members[at] = draft->members[at - 1];
+    sr_check(builder->record.n_members < SR_MEMBERS_MAX);
+    size_t at = builder->record.n_members++;
+    builder->member = *member;
+    while (at > 0 && builder->members[at - 1]->id > member->id) {
+        builder->members[at] = builder->members[at - 1];
         at--;
     }
-    draft->members[at] = &draft->member;
-    draft->changed = true;
+    builder->members[at] = &builder->member;
+    builder->changed = true;
 }
 
 /* Whether @init can be the first record: members sorted by id, no two alike, at least one voter. */
@@ -117,27 +117,27 @@ static bool is_first_record(const Strongroom__ClusterRecord *init)
     return true;
 }
 
-static enum sr_api_error change_init(struct sr_cluster_draft *draft,
+static enum sr_api_error change_init(struct sr_membership_builder *builder,
                                      const Strongroom__ClusterRecord *init)
 {
-    if (draft->record.epoch > 0) {
+    if (builder->record.epoch > 0) {
         return SR_API_CLUSTER_CHANGED;
     }
     if (!is_first_record(init)) {
         return SR_API_MEMBER_INVALID;
     }
     for (size_t i = 0; i < init->n_members; i++) {
-        draft->members[i] = init->members[i];
+        builder->members[i] = init->members[i];
     }
-    draft->record.n_members = init->n_members;
-    draft->changed = true;
+    builder->record.n_members = init->n_members;
+    builder->changed = true;
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_add(struct sr_cluster_draft *draft,
+static enum sr_api_error change_add(struct sr_membership_builder *builder,
                                     const Strongroom__MemberRecord *member)
 {
-    const Strongroom__ClusterRecord *record = &draft->record;
+    const Strongroom__ClusterRecord *record = &builder->record;
     if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0) {
         return SR_API_MEMBER_INVALID;
     }
@@ -159,94 +159,94 @@ static enum sr_api_error change_add(struct sr_cluster_draft *draft,
     if (!member->voter && record->n_members - count_voters(record) >= SR_LEARNERS_MAX) {
         return SR_API_TOO_MANY_LEARNERS;
     }
-    insert_member(draft, member);
+    insert_member(builder, member);
     return SR_API_NONE;
 }
 
-static void drop_alarms(struct sr_cluster_draft *draft, uint64_t member_id)
+static void drop_alarms(struct sr_membership_builder *builder, uint64_t member_id)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < draft->record.n_alarms; i++) {
-        if (draft->alarms[i]->member_id != member_id) {
-            draft->alarms[kept++] = draft->alarms[i];
+    for (size_t i = 0; i < builder->record.n_alarms; i++) {
+        if (builder->alarms[i]->member_id != member_id) {
+            builder->alarms[kept++] = builder->alarms[i];
         }
     }
-    draft->record.n_alarms = kept;
+    builder->record.n_alarms = kept;
 }
 
-static void remember_removed(struct sr_cluster_draft *draft, uint64_t id)
+static void remember_removed(struct sr_membership_builder *builder, uint64_t id)
 {
-    if (draft->record.n_removed == SR_REMOVED_MAX) {
-        memmove(draft->removed, draft->removed + 1, sizeof(draft->removed) - sizeof(uint64_t));
-        draft->record.n_removed--;
+    if (builder->record.n_removed == SR_REMOVED_MAX) {
+        memmove(builder->removed, builder->removed + 1, sizeof(builder->removed) - sizeof(uint64_t));
+        builder->record.n_removed--;
     }
-    draft->removed[draft->record.n_removed++] = id;
+    builder->removed[builder->record.n_removed++] = id;
 }
 
 /* Keep a removed member in `leaving`, as its vote may be needed until Raft's configuration is
  * without it. Only a member that has started and published itself can have a vote. */
-static void keep_leaving(struct sr_cluster_draft *draft, Strongroom__MemberRecord *member)
+static void keep_leaving(struct sr_membership_builder *builder, Strongroom__MemberRecord *member)
 {
     if (member->feature_level == 0 || member->token_hash.len > 0) {
         return;
     }
-    if (draft->record.n_leaving == SR_MEMBERS_MAX) {
-        memmove(draft->leaving, draft->leaving + 1,
-                sizeof(draft->leaving) - sizeof(draft->leaving[0]));
-        draft->record.n_leaving--;
+    if (builder->record.n_leaving == SR_MEMBERS_MAX) {
+        memmove(builder->leaving, builder->leaving + 1,
+                sizeof(builder->leaving) - sizeof(builder->leaving[0]));
+        builder->record.n_leaving--;
     }
-    draft->leaving[draft->record.n_leaving++] = member;
+    builder->leaving[builder->record.n_leaving++] = member;
 }
 
-static enum sr_api_error change_remove(struct sr_cluster_draft *draft, uint64_t id, bool keep)
+static enum sr_api_error change_remove(struct sr_membership_builder *builder, uint64_t id, bool keep)
 {
-    size_t at = find_member(&draft->record, id);
-    if (at == draft->record.n_members) {
+    size_t at = find_member(&builder->record, id);
+    if (at == builder->record.n_members) {
         return SR_API_MEMBER_NOT_FOUND;
     }
-    if (draft->members[at]->voter && count_voters(&draft->record) == 1) {
+    if (builder->members[at]->voter && count_voters(&builder->record) == 1) {
         return SR_API_NOT_ENOUGH_STARTED;
     }
     if (keep) {
-        keep_leaving(draft, draft->members[at]);
+        keep_leaving(builder, builder->members[at]);
     }
-    draft->record.n_members--;
-    for (; at < draft->record.n_members; at++) {
-        draft->members[at] = draft->members[at + 1];
+    builder->record.n_members--;
+    for (; at < builder->record.n_members; at++) {
+        builder->members[at] = builder->members[at + 1];
     }
-    drop_alarms(draft, id);
-    remember_removed(draft, id);
-    draft->changed = true;
+    drop_alarms(builder, id);
+    remember_removed(builder, id);
+    builder->changed = true;
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_update(struct sr_cluster_draft *draft,
+static enum sr_api_error change_update(struct sr_membership_builder *builder,
                                        const Strongroom__MemberAddress *to)
 {
-    if (!edit_member(draft, to->id)) {
+    if (!edit_member(builder, to->id)) {
         return SR_API_MEMBER_NOT_FOUND;
     }
     if (!sr_is_address(to->peer_address)) {
         return SR_API_MEMBER_URLS_INVALID;
     }
-    if (has_address(&draft->record, to->id, to->peer_address)) {
+    if (has_address(&builder->record, to->id, to->peer_address)) {
         return SR_API_PEER_URL_EXISTS;
     }
-    draft->changed = strcmp(draft->member.peer_address, to->peer_address) != 0;
-    draft->member.peer_address = to->peer_address;
+    builder->changed = strcmp(builder->member.peer_address, to->peer_address) != 0;
+    builder->member.peer_address = to->peer_address;
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_promote(struct sr_cluster_draft *draft, uint64_t id)
+static enum sr_api_error change_promote(struct sr_membership_builder *builder, uint64_t id)
 {
-    if (!edit_member(draft, id)) {
+    if (!edit_member(builder, id)) {
         return SR_API_MEMBER_NOT_FOUND;
     }
-    if (draft->member.voter) {
+    if (builder->member.voter) {
         return SR_API_NOT_A_LEARNER;
     }
-    draft->member.voter = true;
-    draft->changed = true;
+    builder->member.voter = true;
+    builder->changed = true;
     return SR_API_NONE;
 }
 
@@ -274,22 +274,22 @@ static bool is_other_directory(const Strongroom__MemberRecord *member,
 
 /* Take over what a node says about itself. Its name never changes, as its certificate has the same
  * name. */
-static enum sr_api_error take_own(struct sr_cluster_draft *draft,
+static enum sr_api_error take_own(struct sr_membership_builder *builder,
                                   const Strongroom__MemberRecord *own)
 {
-    Strongroom__MemberRecord *member = &draft->member;
+    Strongroom__MemberRecord *member = &builder->member;
     if (!sr_is_member(own, false) || own->feature_level == 0 ||
         (member->name[0] != 0 && strcmp(member->name, own->name) != 0)) {
         return SR_API_MEMBER_INVALID;
     }
-    if (has_name(&draft->record, own->id, own->name)) {
+    if (has_name(&builder->record, own->id, own->name)) {
         return SR_API_MEMBER_NAME_EXISTS;
     }
     if (is_other_directory(member, own)) {
         return SR_API_MEMBER_CLAIMED;
     }
     bool first_heard = member->incarnation == 0 && own->incarnation != 0;
-    draft->changed = first_heard || strcmp(member->name, own->name) != 0 ||
+    builder->changed = first_heard || strcmp(member->name, own->name) != 0 ||
                      strcmp(member->zone, own->zone) != 0 ||
                      member->feature_level != own->feature_level || member->token_hash.len > 0 ||
                      !same_urls(member, own);
@@ -303,10 +303,10 @@ static enum sr_api_error take_own(struct sr_cluster_draft *draft,
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_publish(struct sr_cluster_draft *draft,
+static enum sr_api_error change_publish(struct sr_membership_builder *builder,
                                         const Strongroom__MemberRecord *own)
 {
-    return edit_member(draft, own->id) ? take_own(draft, own) : SR_API_MEMBER_NOT_FOUND;
+    return edit_member(builder, own->id) ? take_own(builder, own) : SR_API_MEMBER_NOT_FOUND;
 }
 
 static bool same_claim(const Strongroom__MemberRecord *a, const Strongroom__MemberRecord *b)
@@ -317,51 +317,51 @@ static bool same_claim(const Strongroom__MemberRecord *a, const Strongroom__Memb
 
 /* A node takes the place of an added member; only one can. Until it has published itself, it may
  * repeat this request, as the answer may have been lost. */
-static enum sr_api_error change_claim(struct sr_cluster_draft *draft,
+static enum sr_api_error change_claim(struct sr_membership_builder *builder,
                                       const Strongroom__MemberRecord *own)
 {
-    if (!edit_member(draft, own->id)) {
+    if (!edit_member(builder, own->id)) {
         return SR_API_MEMBER_NOT_FOUND;
     }
     if (own->incarnation != 0) {
         return SR_API_MEMBER_INVALID; /* a node without a data directory has none */
     }
-    if (draft->member.feature_level > 0) {
-        return same_claim(&draft->member, own) ? SR_API_NONE : SR_API_MEMBER_CLAIMED;
+    if (builder->member.feature_level > 0) {
+        return same_claim(&builder->member, own) ? SR_API_NONE : SR_API_MEMBER_CLAIMED;
     }
-    enum sr_api_error error = take_own(draft, own);
-    draft->member.token_hash = own->token_hash;
+    enum sr_api_error error = take_own(builder, own);
+    builder->member.token_hash = own->token_hash;
     return error;
 }
 
 /* ---- All of it ---- */
 
-static enum sr_api_error change_draft(struct sr_cluster_draft *draft,
+static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
                                       const Strongroom__ClusterChange *change)
 {
     switch (change->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
-        return change_init(draft, change->init);
+        return change_init(builder, change->init);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
-        return change_add(draft, change->add);
+        return change_add(builder, change->add);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
-        return change_remove(draft, change->remove, change->keep_leaving);
+        return change_remove(builder, change->remove, change->keep_leaving);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
-        return change_update(draft, change->update);
+        return change_update(builder, change->update);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
-        return change_promote(draft, change->promote);
+        return change_promote(builder, change->promote);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
-        return change_publish(draft, change->publish);
+        return change_publish(builder, change->publish);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
-        return change_claim(draft, change->claim);
+        return change_claim(builder, change->claim);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
-        return sr_cluster_raise(draft, change->raise);
+        return sr_cluster_raise(builder, change->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
-        return sr_cluster_clear(draft, change->clear);
+        return sr_cluster_clear(builder, change->clear);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
-        draft->changed = draft->record.restarting != 0 || change->restarting != 0;
-        draft->record.restarting = change->restarting;
+        builder->changed = builder->record.restarting != 0 || change->restarting != 0;
+        builder->record.restarting = change->restarting;
         return SR_API_NONE;
     default:
         return SR_API_NONE; /* a Check changes nothing here */
@@ -380,13 +380,13 @@ enum sr_api_error sr_cluster_change(const Strongroom__ClusterRecord *record,
         change->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
         return SR_API_CLUSTER_UNKNOWN;
     }
-    struct sr_cluster_draft draft;
-    sr_cluster_draft_init(&draft, record, index);
-    enum sr_api_error error = change_draft(&draft, change);
-    if (error == SR_API_NONE && draft.changed) {
-        draft.record.epoch++;
-        size_t size = strongroom__cluster_record__get_packed_size(&draft.record);
-        strongroom__cluster_record__pack(&draft.record, sr_buf_extend(ret_packed, size));
+    struct sr_membership_builder builder;
+    sr_membership_builder_init(&builder, record, index);
+    enum sr_api_error error = apply_to_builder(&builder, change);
+    if (error == SR_API_NONE && builder.changed) {
+        builder.record.epoch++;
+        size_t size = strongroom__cluster_record__get_packed_size(&builder.record);
+        strongroom__cluster_record__pack(&builder.record, sr_buf_extend(ret_packed, size));
     }
     return error;
 }

@@ -14,22 +14,22 @@ static void copy_list(void *to, const void *from, size_t size)
     memmove(to, size > 0 ? from : to, size);
 }
 
-void sr_cluster_draft_init(struct sr_cluster_draft *draft, const Strongroom__ClusterRecord *record,
+void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *record,
                            uint64_t index)
 {
     sr_check(record->n_members <= SR_MEMBERS_MAX && record->n_removed <= SR_REMOVED_MAX &&
              record->n_alarms <= SR_ALARMS_MAX && record->n_leaving <= SR_MEMBERS_MAX);
-    draft->record = *record;
-    draft->record.members = draft->members;
-    draft->record.alarms = draft->alarms;
-    draft->record.removed = draft->removed;
-    draft->record.leaving = draft->leaving;
-    copy_list(draft->members, record->members, record->n_members * sizeof(draft->members[0]));
-    copy_list(draft->alarms, record->alarms, record->n_alarms * sizeof(draft->alarms[0]));
-    copy_list(draft->removed, record->removed, record->n_removed * sizeof(draft->removed[0]));
-    copy_list(draft->leaving, record->leaving, record->n_leaving * sizeof(draft->leaving[0]));
-    strongroom__member_record__init(&draft->member);
-    strongroom__alarm_record__init(&draft->alarm);
-    draft->index = index;
-    draft->changed = false;
+    builder->record = *record;
+    builder->record.members = builder->members;
+    builder->record.alarms = builder->alarms;
+    builder->record.removed = builder->removed;
+    builder->record.leaving = builder->leaving;
+    copy_list(builder->members, record->members, record->n_members * sizeof(builder->members[0]));
+    copy_list(builder->alarms, record->alarms, record->n_alarms * sizeof(builder->alarms[0]));
+    copy_list(builder->removed, record->removed, record->n_removed * sizeof(builder->removed[0]));
+    copy_list(builder->leaving, record->leaving, record->n_leaving * sizeof(builder->leaving[0]));
+    strongroom__member_record__init(&builder->member);
+    strongroom__alarm_record__init(&builder->alarm);
+    builder->index = index;
+    builder->changed = false;
 }

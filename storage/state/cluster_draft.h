@@ -14,7 +14,7 @@
 #include "proto/cluster.pb-c.h"
 #include "proto/limits.h"
 
-struct sr_cluster_draft {
+struct sr_membership_builder {
     Strongroom__ClusterRecord record;
     Strongroom__MemberRecord *members[SR_MEMBERS_MAX];
     Strongroom__AlarmRecord *alarms[SR_ALARMS_MAX];
@@ -26,15 +26,15 @@ struct sr_cluster_draft {
     bool changed;
 };
 
-/* @record must outlive @draft, and be within its bounds. @index is that of the log entry with the
+/* @record must outlive @builder, and be within its bounds. @index is that of the log entry with the
  * change. */
-void sr_cluster_draft_init(struct sr_cluster_draft *draft, const Strongroom__ClusterRecord *record,
+void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *record,
                            uint64_t index);
 
 /* Changes of the alarms (cluster_alarms.c). */
-enum sr_api_error sr_cluster_raise(struct sr_cluster_draft *draft,
+enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmRecord *alarm);
-enum sr_api_error sr_cluster_clear(struct sr_cluster_draft *draft,
+enum sr_api_error sr_cluster_clear(struct sr_membership_builder *builder,
                                    const Strongroom__AlarmRecord *alarm);
 
 #endif

@@ -13,58 +13,58 @@
 #include "storage/state/erasure_draft.h"
 
 /* Give the draft a line for each holder that there is now. */
-static void list_holders(struct erasure_draft *draft, const Strongroom__ErasureRecord *old)
+static void list_holders(struct erasure_builder *builder, const Strongroom__ErasureRecord *old)
 {
-    Strongroom__ErasureRecord *record = &draft->record;
-    struct sr_part **parts = draft->store->parts;
-    sr_erasure_holders_of(parts[SR_PART_CLUSTER], parts[SR_PART_BACKUPS], old, &draft->holders);
-    record->members = draft->members;
-    record->targets = draft->targets;
+    Strongroom__ErasureRecord *record = &builder->record;
+    struct sr_part **parts = builder->store->parts;
+    sr_erasure_holders_of(parts[SR_PART_CLUSTER], parts[SR_PART_BACKUPS], old, &builder->holders);
+    record->members = builder->members;
+    record->targets = builder->targets;
     record->n_members = record->n_targets = 0;
-    for (size_t i = 0; i < draft->holders.count; i++) {
-        struct sr_key_holder *holder = &draft->holders.list[i];
+    for (size_t i = 0; i < builder->holders.count; i++) {
+        struct sr_key_holder *holder = &builder->holders.list[i];
         if (holder->member != 0) {
-            draft->member_copies[i] = *sr_erasure_member(old, holder->member);
-            draft->member_copies[i].id = holder->member;
-            draft->members[record->n_members++] = &draft->member_copies[i];
+            builder->member_copies[i] = *sr_erasure_member(old, holder->member);
+            builder->member_copies[i].id = holder->member;
+            builder->members[record->n_members++] = &builder->member_copies[i];
         } else {
-            draft->target_copies[i] = *sr_erasure_target(old, holder->name);
-            draft->target_copies[i].name = holder->name;
-            draft->targets[record->n_targets++] = &draft->target_copies[i];
+            builder->target_copies[i] = *sr_erasure_target(old, holder->name);
+            builder->target_copies[i].name = holder->name;
+            builder->targets[record->n_targets++] = &builder->target_copies[i];
         }
     }
 }
 
-static struct erasure_draft *draft_of(struct sr_store *store, const Strongroom__ErasureRecord *old)
+static struct erasure_builder *builder_of(struct sr_store *store, const Strongroom__ErasureRecord *old)
 {
-    struct erasure_draft *draft = sr_zalloc(sizeof(*draft));
-    draft->store = store;
-    draft->record = *old;
+    struct erasure_builder *builder = sr_zalloc(sizeof(*builder));
+    builder->store = store;
+    builder->record = *old;
     for (size_t i = 0; i < old->n_patterns; i++) {
-        draft->patterns[i] = old->patterns[i];
+        builder->patterns[i] = old->patterns[i];
     }
     for (size_t i = 0; i < old->n_pending; i++) {
-        draft->pending[i] = old->pending[i];
+        builder->pending[i] = old->pending[i];
     }
     for (size_t i = 0; i < old->n_former_clusters; i++) {
-        draft->former[i] = old->former_clusters[i];
+        builder->former[i] = old->former_clusters[i];
     }
-    draft->record.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
+    builder->record.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
     for (size_t i = 0; i < old->n_hidden; i++) {
-        draft->record.hidden[i] = old->hidden[i];
+        builder->record.hidden[i] = old->hidden[i];
     }
-    draft->record.patterns = draft->patterns;
-    draft->record.pending = draft->pending;
-    draft->record.former_clusters = draft->former;
-    list_holders(draft, old);
-    return draft;
+    builder->record.patterns = builder->patterns;
+    builder->record.pending = builder->pending;
+    builder->record.former_clusters = builder->former;
+    list_holders(builder, old);
+    return builder;
 }
 
 /* ---- Patterns ---- */
 
-static bool add_pattern(struct erasure_draft *draft, char *text)
+static bool add_pattern(struct erasure_builder *builder, char *text)
 {
-    Strongroom__ErasureRecord *record = &draft->record;
+    Strongroom__ErasureRecord *record = &builder->record;
     if (!sr_subject_pattern_is_valid(text) || record->n_patterns == SR_SUBJECT_PATTERNS_MAX) {
         return false;
     }
@@ -73,28 +73,28 @@ static bool add_pattern(struct erasure_draft *draft, char *text)
             return false;
         }
     }
-    Strongroom__SubjectPattern *pattern = &draft->added[record->n_patterns];
+    Strongroom__SubjectPattern *pattern = &builder->added[record->n_patterns];
     strongroom__subject_pattern__init(pattern);
     pattern->text = text;
     pattern->key_epoch = record->key_epoch + 1;
-    pattern->revision = draft->store->apply.revision;
-    draft->patterns[record->n_patterns++] = pattern;
+    pattern->revision = builder->store->apply.revision;
+    builder->patterns[record->n_patterns++] = pattern;
     return true;
 }
 
 /* The record comes from the cluster that this one was made from. */
-static void adopt(struct erasure_draft *draft)
+static void adopt(struct erasure_builder *builder)
 {
-    Strongroom__ErasureRecord *record = &draft->record;
+    Strongroom__ErasureRecord *record = &builder->record;
     record->n_former_clusters += record->n_former_clusters < SR_FORMER_CLUSTERS_MAX;
-    draft->former[record->n_former_clusters - 1] = record->cluster_id;
+    builder->former[record->n_former_clusters - 1] = record->cluster_id;
     record->key_index = 0;
     record->n_members = record->n_targets = 0;
     record->last_compacted = 0; /* its revision may be of another history; a restore compacts */
     /* A backup from before a pattern has legacy values up to its own last revision. */
     for (size_t i = 0; i < record->n_patterns; i++) {
-        if (record->patterns[i]->revision > draft->store->apply.revision) {
-            record->patterns[i]->revision = draft->store->apply.revision;
+        if (record->patterns[i]->revision > builder->store->apply.revision) {
+            record->patterns[i]->revision = builder->store->apply.revision;
         }
     }
     if (record->legacy != NULL) {
@@ -106,18 +106,18 @@ static void adopt(struct erasure_draft *draft)
     }
 }
 
-static enum sr_api_error configure(struct erasure_draft *draft,
+static enum sr_api_error configure(struct erasure_builder *builder,
                                    const Strongroom__ErasureConfigure *wanted)
 {
-    Strongroom__ErasureRecord *record = &draft->record;
-    struct sr_store *store = draft->store;
+    Strongroom__ErasureRecord *record = &builder->record;
+    struct sr_store *store = builder->store;
     size_t before = record->n_patterns;
-    if (!erasure_may_advance(draft, wanted->random) || before + wanted->n_patterns == 0) {
+    if (!erasure_may_advance(builder, wanted->random) || before + wanted->n_patterns == 0) {
         return SR_API_ERASURE_INVALID;
     }
     for (size_t i = 0; i < wanted->n_patterns; i++) {
         if (!sr_erasure_has_pattern(record, wanted->patterns[i]) &&
-            !add_pattern(draft, wanted->patterns[i])) {
+            !add_pattern(builder, wanted->patterns[i])) {
             return SR_API_SUBJECT_PATTERN;
         }
     }
@@ -125,7 +125,7 @@ static enum sr_api_error configure(struct erasure_draft *draft,
         record->lineage = wanted->lineage;
         record->key_index = store->apply.applied_index + 1;
     } else if (sr_erasure_is_inherited(store, record)) {
-        adopt(draft);
+        adopt(builder);
     } else if (record->n_patterns == before) {
         return SR_API_NONE; /* another member was quicker */
     }
@@ -136,16 +136,16 @@ static enum sr_api_error configure(struct erasure_draft *draft,
 }
 
 /* Set `is_late` of the patterns from @first on. */
-static int classify_patterns(struct erasure_draft *draft, const struct sr_change *change,
+static int classify_patterns(struct erasure_builder *builder, const struct sr_change *change,
                              size_t first, struct sr_err *err)
 {
     int status = SR_OK;
-    for (size_t i = first; status == SR_OK && i < draft->record.n_patterns; i++) {
+    for (size_t i = first; status == SR_OK && i < builder->record.n_patterns; i++) {
         bool is_late = false;
-        status = erasure_pattern_is_late(change, draft->patterns[i]->text, &is_late, err);
-        draft->patterns[i]->is_late = is_late;
+        status = erasure_pattern_is_late(change, builder->patterns[i]->text, &is_late, err);
+        builder->patterns[i]->is_late = is_late;
         if (is_late) { /* the log has legacy values, even after the history is compacted */
-            draft->record.key_index = draft->store->apply.applied_index + 1;
+            builder->record.key_index = builder->store->apply.applied_index + 1;
         }
     }
     return status;
@@ -153,44 +153,44 @@ static int classify_patterns(struct erasure_draft *draft, const struct sr_change
 
 /* ---- How far erasures are ---- */
 
-static void schedule(struct erasure_draft *draft, uint64_t now_ms)
+static void schedule(struct erasure_builder *builder, uint64_t now_ms)
 {
-    for (size_t i = 0; i < draft->record.n_hidden; i++) {
-        Strongroom__HiddenSubject *hidden = draft->record.hidden[i];
+    for (size_t i = 0; i < builder->record.n_hidden; i++) {
+        Strongroom__HiddenSubject *hidden = builder->record.hidden[i];
         hidden->due_ms = hidden->due_ms != 0 ? hidden->due_ms : now_ms + hidden->grace_period_ms;
     }
 }
 
-static enum sr_api_error note_member(struct erasure_draft *draft, Strongroom__ErasureMember *member)
+static enum sr_api_error note_member(struct erasure_builder *builder, Strongroom__ErasureMember *member)
 {
-    for (size_t i = 0; i < draft->record.n_members; i++) {
-        if (draft->members[i]->id == member->id && member->destroyed <= draft->record.erasures) {
-            draft->members[i] = member;
+    for (size_t i = 0; i < builder->record.n_members; i++) {
+        if (builder->members[i]->id == member->id && member->destroyed <= builder->record.erasures) {
+            builder->members[i] = member;
             return SR_API_NONE;
         }
     }
     return SR_API_ERASURE_INVALID;
 }
 
-static enum sr_api_error note_target(struct erasure_draft *draft, Strongroom__ErasureTarget *target)
+static enum sr_api_error note_target(struct erasure_builder *builder, Strongroom__ErasureTarget *target)
 {
-    bool is_possible = target->destroyed <= draft->record.erasures &&
+    bool is_possible = target->destroyed <= builder->record.erasures &&
                        target->settled <= target->destroyed &&
-                       target->key_epoch <= draft->record.key_epoch &&
+                       target->key_epoch <= builder->record.key_epoch &&
                        strlen(target->problem) <= SR_ERASURE_TEXT_BYTES_MAX;
-    for (size_t i = 0; is_possible && i < draft->record.n_targets; i++) {
-        if (strcmp(draft->targets[i]->name, target->name) == 0) {
-            draft->targets[i] = target;
+    for (size_t i = 0; is_possible && i < builder->record.n_targets; i++) {
+        if (strcmp(builder->targets[i]->name, target->name) == 0) {
+            builder->targets[i] = target;
             return SR_API_NONE;
         }
     }
     return SR_API_ERASURE_INVALID;
 }
 
-static enum sr_api_error complete(struct erasure_draft *draft, uint64_t number, uint64_t wall_ms)
+static enum sr_api_error complete(struct erasure_builder *builder, uint64_t number, uint64_t wall_ms)
 {
-    Strongroom__ErasureRecord *record = &draft->record;
-    if (number <= record->completed || number > draft->holders.everywhere) {
+    Strongroom__ErasureRecord *record = &builder->record;
+    if (number <= record->completed || number > builder->holders.everywhere) {
         return SR_API_ERASURE_INVALID;
     }
     record->completed = number;
@@ -204,14 +204,14 @@ static enum sr_api_error complete(struct erasure_draft *draft, uint64_t number, 
 
 /* ---- All of them ---- */
 
-static int install(struct erasure_draft *draft, struct sr_statehash *hash, struct sr_err *err)
+static int install(struct erasure_builder *builder, struct sr_statehash *hash, struct sr_err *err)
 {
-    struct sr_store *store = draft->store;
+    struct sr_store *store = builder->store;
     struct sr_buf packed = {0};
-    draft->record.epoch++;
+    builder->record.epoch++;
     (void)strongroom__erasure_record__pack(
-        &draft->record,
-        sr_buf_extend(&packed, strongroom__erasure_record__get_packed_size(&draft->record)));
+        &builder->record,
+        sr_buf_extend(&packed, strongroom__erasure_record__get_packed_size(&builder->record)));
     struct sr_part *part = sr_part_new((struct sr_bytes){packed.data, packed.size}, NULL);
     sr_buf_close(&packed);
     int status = sr_erasure_part_check(store, part, err);
@@ -234,31 +234,31 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
                           SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
     }
     Strongroom__ErasureRecord *old = sr_erasure_unpack(store->parts[SR_PART_ERASURE]);
-    struct erasure_draft *draft = draft_of(store, old);
+    struct erasure_builder *builder = builder_of(store, old);
     int status = SR_OK;
     if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
-        *ret_error = configure(draft, wanted->configure);
+        *ret_error = configure(builder, wanted->configure);
         if (*ret_error == SR_API_NONE) {
-            status = classify_patterns(draft, change, old->n_patterns, err);
+            status = classify_patterns(builder, change, old->n_patterns, err);
         }
     } else if (old->epoch == 0) {
         *ret_error = SR_API_ERASURE_INVALID;
     } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER) {
-        *ret_error = note_member(draft, wanted->member);
+        *ret_error = note_member(builder, wanted->member);
     } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET) {
-        *ret_error = note_target(draft, wanted->target);
+        *ret_error = note_target(builder, wanted->target);
     } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE) {
-        *ret_error = complete(draft, wanted->complete->number, wall_ms);
+        *ret_error = complete(builder, wanted->complete->number, wall_ms);
     } else if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE) {
-        schedule(draft, wanted->schedule->checked_ms);
+        schedule(builder, wanted->schedule->checked_ms);
     } else {
-        status = erasure_request_apply(draft, *change, wanted, wall_ms, reply, ret_error, err);
+        status = erasure_request_apply(builder, *change, wanted, wall_ms, reply, ret_error, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE) {
-        status = install(draft, change->hash, err);
+        status = install(builder, change->hash, err);
     }
-    sr_free(draft->record.hidden);
-    sr_free(draft);
+    sr_free(builder->record.hidden);
+    sr_free(builder);
     sr_erasure_free(old);
     return status;
 }

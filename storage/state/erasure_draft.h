@@ -8,7 +8,7 @@
 #include "storage/state/erasure_record.h"
 
 /* The next record. It borrows from the last one and from the command. */
-struct erasure_draft {
+struct erasure_builder {
     struct sr_store *store;
     Strongroom__ErasureRecord record;
     struct sr_key_holders holders;
@@ -26,16 +26,16 @@ struct erasure_draft {
 };
 
 /* Whether a new key epoch can begin with @random. */
-static inline bool erasure_may_advance(const struct erasure_draft *draft,
+static inline bool erasure_may_advance(const struct erasure_builder *builder,
                                        ProtobufCBinaryData random)
 {
-    return random.len == SR_KEY_BYTES && draft->record.key_epoch < UINT32_MAX &&
-           draft->record.key_epoch == draft->store->apply.subjects.epoch;
+    return random.len == SR_KEY_BYTES && builder->record.key_epoch < UINT32_MAX &&
+           builder->record.key_epoch == builder->store->apply.subjects.epoch;
 }
 
 /* erasure_request.c: execute @wanted, which is an erase, cancel, confirm, or destroy. Ends the
  * revision of @change. Fails only if the store fails. */
-int erasure_request_apply(struct erasure_draft *draft, struct sr_change change,
+int erasure_request_apply(struct erasure_builder *builder, struct sr_change change,
                           const Strongroom__ErasureChange *wanted, uint64_t wall_ms,
                           struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
 

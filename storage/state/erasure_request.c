@@ -17,7 +17,7 @@
 enum { RESPONSE_ERASURE = 2, RESPONSE_HIDDEN = 3, RESPONSE_KEY_EPOCH = 4 };
 
 struct step {
-    struct erasure_draft *draft;
+    struct erasure_builder *builder;
     struct sr_change change;
     const Strongroom__ErasureErase *wanted;
     uint64_t wall_ms;
@@ -32,7 +32,7 @@ struct step {
 /* Validate the command, and locate its subject. */
 static enum sr_api_error prepare(struct step *step)
 {
-    const Strongroom__ErasureRecord *record = &step->draft->record;
+    const Strongroom__ErasureRecord *record = &step->builder->record;
     const Strongroom__ErasureErase *wanted = step->wanted;
     struct sr_bytes subject = sr_bytes_from(wanted->subject);
     if (subject.size == 0 ||
@@ -53,7 +53,7 @@ static enum sr_api_error prepare(struct step *step)
             break;
         }
     }
-    return erasure_may_advance(step->draft, wanted->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
+    return erasure_may_advance(step->builder, wanted->random) ? SR_API_NONE : SR_API_ERASURE_INVALID;
 }
 
 static void reply_with(const struct step *step, unsigned field, const ProtobufCMessage *message)
@@ -65,13 +65,13 @@ static void reply_with(const struct step *step, unsigned field, const ProtobufCM
             message, sr_buf_extend(buf, protobuf_c_message_get_packed_size(message)));
         sr_response_end(buf, content);
         sr_response_number(buf, SR_RESPONSE_NUMBER(RESPONSE_KEY_EPOCH),
-                           step->draft->record.hidden_epoch);
+                           step->builder->record.hidden_epoch);
     }
 }
 
 static void remove_hidden(struct step *step)
 {
-    Strongroom__ErasureRecord *record = &step->draft->record;
+    Strongroom__ErasureRecord *record = &step->builder->record;
     record->n_hidden--;
     for (size_t i = step->position; i < record->n_hidden; i++) {
         record->hidden[i] = record->hidden[i + 1];
@@ -84,19 +84,19 @@ static void remove_hidden(struct step *step)
  * otherwise a put (feed.c). */
 static int announce(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
 {
-    Strongroom__ErasureRecord *record = &step->draft->record;
+    Strongroom__ErasureRecord *record = &step->builder->record;
     int status = sr_change_rewrite(&step->change, &step->keys, err);
     hidden->records = step->change.events;
     hidden->revision = sr_change_revision(&step->change);
     record->hidden_epoch = ++record->key_epoch;
-    sr_subjects_advance(step->draft->store->subjects, step->wanted->random.data);
+    sr_subjects_advance(step->builder->store->subjects, step->wanted->random.data);
     reply_with(step, RESPONSE_HIDDEN, &hidden->base);
     return status == SR_OK ? sr_change_end(&step->change, err) : status;
 }
 
 static int check_limits(struct step *step, struct sr_err *err)
 {
-    const Strongroom__ErasureRecord *record = &step->draft->record;
+    const Strongroom__ErasureRecord *record = &step->builder->record;
     size_t list_bytes = 0;
     for (size_t i = 0; i < record->n_hidden; i++) {
         list_bytes += strongroom__hidden_subject__get_packed_size(record->hidden[i]);
@@ -121,8 +121,8 @@ static int check_limits(struct step *step, struct sr_err *err)
 
 static int hide(struct step *step, struct sr_err *err)
 {
-    Strongroom__ErasureRecord *record = &step->draft->record;
-    Strongroom__HiddenSubject *request = &step->draft->request;
+    Strongroom__ErasureRecord *record = &step->builder->record;
+    Strongroom__HiddenSubject *request = &step->builder->request;
     if (step->hidden != NULL) { /* the first request keeps its requester and its due date */
         reply_with(step, RESPONSE_HIDDEN, &step->hidden->base);
         return SR_OK;
@@ -141,7 +141,7 @@ static int hide(struct step *step, struct sr_err *err)
         record->hidden[i] = record->hidden[i - 1];
     }
     record->hidden[step->position] = request;
-    sr_count(&step->draft->store->metrics.erasure_requests, 1);
+    sr_count(&step->builder->store->metrics.erasure_requests, 1);
     return announce(step, request, err);
 }
 
@@ -163,31 +163,31 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
 static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entry,
                          struct sr_err *err)
 {
-    struct erasure_draft *draft = step->draft;
+    struct erasure_builder *builder = step->builder;
     if (!entry->has_copies) {
         return SR_OK;
     }
-    strongroom__legacy_erasure__init(&draft->legacy);
-    draft->legacy.number = entry->number;
-    draft->legacy.index = draft->store->apply.applied_index + 1;
-    draft->legacy.revision = entry->revision;
-    draft->legacy.time_ms = step->wall_ms;
-    draft->record.legacy = &draft->legacy;
-    draft->record.last_compacted = entry->number;
+    strongroom__legacy_erasure__init(&builder->legacy);
+    builder->legacy.number = entry->number;
+    builder->legacy.index = builder->store->apply.applied_index + 1;
+    builder->legacy.revision = entry->revision;
+    builder->legacy.time_ms = step->wall_ms;
+    builder->record.legacy = &builder->legacy;
+    builder->record.last_compacted = entry->number;
     if (!entry->compacted) { /* an earlier compaction may not have removed them yet */
-        draft->record.compacted_revision = step->change.compact_revision;
+        builder->record.compacted_revision = step->change.compact_revision;
         return SR_OK;
     }
-    draft->record.compacted_revision = entry->revision;
-    draft->record.key_index = draft->legacy.index;
-    return sr_compact(draft->store, step->change.hash, entry->revision, err);
+    builder->record.compacted_revision = entry->revision;
+    builder->record.key_index = builder->legacy.index;
+    return sr_compact(builder->store, step->change.hash, entry->revision, err);
 }
 
 static int destroy(struct step *step, struct sr_err *err)
 {
-    struct erasure_draft *draft = step->draft;
-    Strongroom__ErasureRecord *record = &draft->record;
-    Strongroom__ErasureEntry *entry = &draft->entry;
+    struct erasure_builder *builder = step->builder;
+    Strongroom__ErasureRecord *record = &builder->record;
+    Strongroom__ErasureEntry *entry = &builder->entry;
     struct sr_subject subject =
         sr_subject_named(sr_view_cipher(step->change.view), step->keys.begin);
     strongroom__erasure_entry__init(entry);
@@ -203,13 +203,13 @@ static int destroy(struct step *step, struct sr_err *err)
     if (step->hidden != NULL) {
         remove_hidden(step);
     } else {
-        sr_count(&draft->store->metrics.erasure_requests, 1);
+        sr_count(&builder->store->metrics.erasure_requests, 1);
     }
     entry->had_key =
-        sr_subjects_erase(draft->store->subjects, subject.id, step->wanted->random.data);
+        sr_subjects_erase(builder->store->subjects, subject.id, step->wanted->random.data);
     record->key_epoch++;
     if (record->n_pending < SR_ERASURES_LISTED_MAX) {
-        draft->pending[record->n_pending++] = entry;
+        builder->pending[record->n_pending++] = entry;
     }
     reply_with(step, RESPONSE_ERASURE, &entry->base);
     return SR_OK;
@@ -237,12 +237,12 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     return step->error == SR_API_NONE ? destroy(step, err) : SR_OK;
 }
 
-int erasure_request_apply(struct erasure_draft *draft, struct sr_change change,
+int erasure_request_apply(struct erasure_builder *builder, struct sr_change change,
                           const Strongroom__ErasureChange *wanted, uint64_t wall_ms,
                           struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
     /* The four cases share one type, and so one member of the union. */
-    struct step step = {.draft = draft,
+    struct step step = {.builder = builder,
                         .change = change,
                         .wanted = wanted->erase,
                         .wall_ms = wall_ms,

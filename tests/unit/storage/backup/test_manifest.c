@@ -91,14 +91,14 @@ struct file {
     uint64_t sequence;
 };
 
-static void fill(struct sr_manifest_draft *draft, uint64_t sequence, const struct file *previous)
+static void fill(struct sr_manifest_builder *draft, uint64_t sequence, const struct file *previous)
 {
     static char name[] = "ward";
     static char target[] = "elsewhere";
     static char region[] = "eu-north-1";
-    sr_manifest_draft_init(draft, sequence, &world.info, &world.digests, &world.ring);
+    sr_manifest_builder_init(draft, sequence, &world.info, &world.digests, &world.ring);
     if (previous != NULL) {
-        sr_manifest_draft_follow(draft, previous->sequence, previous->sha256);
+        sr_manifest_builder_set_previous(draft, previous->sequence, previous->sha256);
     }
     draft->manifest.cluster_name = name;
     draft->manifest.member_id = 7;
@@ -109,20 +109,20 @@ static void fill(struct sr_manifest_draft *draft, uint64_t sequence, const struc
 }
 
 static struct file signed_by(const struct sr_backup_secret *secret,
-                             struct sr_manifest_draft *draft)
+                             struct sr_manifest_builder *draft)
 {
     struct file file = {.sequence = draft->manifest.sequence};
     struct sr_err err = {0};
     good(sr_manifest_sign(&draft->manifest, secret->signing_seed, &file.bytes, file.sha256, &err),
          &err);
-    sr_manifest_draft_close(draft);
+    sr_manifest_builder_close(draft);
     return file;
 }
 
 /* A full archive at revision 10 * @sequence. */
 static struct file full_of(uint64_t sequence, const struct file *previous)
 {
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     world.info.header.revision = (int64_t)sequence * 10;
     fill(&draft, sequence, previous);
     return signed_by(world.secret, &draft);
@@ -131,7 +131,7 @@ static struct file full_of(uint64_t sequence, const struct file *previous)
 /* Changes in (10 * sequence - 10, 10 * sequence]. */
 static struct file changes_of(uint64_t sequence, const struct file *previous, uint64_t oldest)
 {
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     world.info.header.kind = SR_ARCHIVE_INCREMENTAL;
     world.info.header.since = (int64_t)sequence * 10 - 10;
     world.info.header.revision = (int64_t)sequence * 10;
@@ -299,7 +299,7 @@ static void an_edited_one_is_refused(void **state)
     assert_text(err, "edited: its signature does not fit its content");
     sr_buf_close(&file.bytes);
 
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     uint8_t packed[4096];
     struct sr_buf other = {0};
     fill(&draft, 4, NULL);
@@ -310,7 +310,7 @@ static void an_edited_one_is_refused(void **state)
          &err);
     assert_int_equal(open_bytes(other.data, other.size, NULL, &err), SR_CORRUPT);
     assert_text(err, "edited: its signature does not fit its content");
-    sr_manifest_draft_close(&draft);
+    sr_manifest_builder_close(&draft);
     sr_buf_close(&other);
 }
 
@@ -318,7 +318,7 @@ static void a_foreign_one_is_refused(void **state)
 {
     (void)state;
     struct file file = full_of(4, NULL);
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     struct sr_err err = {0};
     struct sr_manifest_expect expect = {.cluster_id = CLUSTER + 1};
@@ -405,7 +405,7 @@ static void an_impossible_one_is_refused(void **state)
     static char control_byte[] = "ward \x9b"
                                  "31m";
     for (int what = 0; what < 17; what++) {
-        struct sr_manifest_draft draft;
+        struct sr_manifest_builder draft;
         struct sr_buf out = {0};
         uint8_t sha256[32];
         struct sr_err err = {0};
@@ -475,14 +475,14 @@ static void an_impossible_one_is_refused(void **state)
         assert_int_equal(out.size, 0);
         assert_int_equal(sign_packed(manifest, &err), SR_CORRUPT);
         assert_text(err, "impossible: ");
-        sr_manifest_draft_close(&draft);
+        sr_manifest_builder_close(&draft);
     }
 }
 
 static void a_newer_one_is_not_half_understood(void **state)
 {
     (void)state;
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     struct sr_err err = {0};
     uint8_t value[] = {1};
     ProtobufCMessageUnknownField unknown = {
@@ -503,7 +503,7 @@ static void a_newer_one_is_not_half_understood(void **state)
     assert_int_equal(sign_packed(&draft.manifest, &err), SR_FORMAT);
     assert_text(err, "a field that this version does not know");
     draft.manifest.base.n_unknown_fields = 0;
-    sr_manifest_draft_close(&draft);
+    sr_manifest_builder_close(&draft);
 }
 
 /* ---- Against its archive ---- */
@@ -749,7 +749,7 @@ static void a_chain_that_goes_back_is_refused(void **state)
 {
     (void)state;
     struct sr_manifest_chain chain;
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     struct sr_err err = {0};
     struct file later = full_of(5, NULL); /* at revision 50 */
     world.info.header.revision = 40;
@@ -767,7 +767,7 @@ static void a_chain_that_goes_back_is_refused(void **state)
 /* 1, 2, 3, 5 and 6; 4 was taken over; 6 says that 1, 3 and 5 are kept. */
 static void fill_full(struct shelf *shelf)
 {
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     Strongroom__ManifestLink links[2];
     Strongroom__ManifestLink *kept[2] = {&links[0], &links[1]};
     memset(shelf, 0, sizeof(*shelf));
@@ -845,7 +845,7 @@ static void heir_open(struct heir *heir)
 
 static struct sr_manifest *heir_signs(const struct heir *heir, size_t who)
 {
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     fill(&draft, 7, NULL);
     sr_signers_fill(&draft, &heir->record, heir->secrets[who]->public_key);
     struct file file = signed_by(heir->secrets[who], &draft);

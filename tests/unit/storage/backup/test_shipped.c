@@ -42,7 +42,7 @@ static void ship_full(struct fixture *fixture, struct shipped *shipped)
     struct sr_archive_digest *digest = sr_archive_digest_new(&memory);
     struct sr_archive_digests digests;
     struct sr_archive_info info;
-    struct sr_manifest_draft draft;
+    struct sr_manifest_builder draft;
     uint8_t sha256[SR_MANIFEST_HASH_BYTES];
     struct sr_err err = {0};
     fixture_ok(sr_store_backup_secret(fixture->store, &shipped->secret, &err), &err);
@@ -56,12 +56,12 @@ static void ship_full(struct fixture *fixture, struct shipped *shipped)
                                      &info, &err),
                &err);
     fixture_ok(sr_archive_digest_end(digest, &digests, &err), &err);
-    sr_manifest_draft_init(&draft, 1, &info, &digests, &ring);
+    sr_manifest_builder_init(&draft, 1, &info, &digests, &ring);
     draft.manifest.target = target;
     fixture_ok(sr_manifest_sign(&draft.manifest, shipped->secret->signing_seed, &shipped->manifest,
                                 sha256, &err),
                &err);
-    sr_manifest_draft_close(&draft);
+    sr_manifest_builder_close(&draft);
     sr_archive_digest_free(digest);
 }
 

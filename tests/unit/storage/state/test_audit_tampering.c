@@ -108,18 +108,18 @@ static void add_forged(void *draft, const struct sr_audit_entry *entry)
 {
     struct sr_audit_entry forged = *entry;
     forged.fields[SR_AUDIT_USER] = sr_bytes_of("somebody else");
-    (void)sr_audit_draft_add(draft, &forged);
+    (void)sr_audit_builder_add(draft, &forged);
 }
 
 /* Write the chain anew from @at on, with the right hashes. Returns its head. */
 static struct sr_audit_link fork_at(struct sr_bytes *rows, size_t at)
 {
-    struct sr_audit_draft draft = {0};
+    struct sr_audit_builder draft = {0};
     struct sr_audit_link head = at > 0 ? blocks[at - 1].end : (struct sr_audit_link){0};
     for (; at < BLOCKS; at++) {
         assert_int_equal(sr_audit_block_each(&blocks[at], add_forged, &draft, NULL), SR_OK);
         struct sr_audit_block block =
-            sr_audit_draft_end(&draft, &head, (uint8_t[SR_AUDIT_SALT_KEY_BYTES]){0});
+            sr_audit_builder_finish(&draft, &head, (uint8_t[SR_AUDIT_SALT_KEY_BYTES]){0});
         rows[at] = copy_of(block.bytes.data, block.bytes.size);
         head = block.end;
     }
