@@ -11,7 +11,7 @@ enum {
     EXIT_FAILED = 1,
     EXIT_CONFIG = 2,
     EXIT_REMOVED = 3,
-    EXIT_DAMAGED = 4,
+    EXIT_CORRUPT = 4,
     EXIT_DISK = 5,
     EXIT_DIVERGED = 6
 };

@@ -147,7 +147,7 @@ static int exit_code(const char *what, const struct sr_err *err)
     if (err->status == SR_REMOVED) {
         code = EXIT_REMOVED;
     } else if (err->status == SR_CORRUPT) {
-        code = EXIT_DAMAGED;
+        code = EXIT_CORRUPT;
         hint = "the data of this node is damaged: rebuild it from its peers with strongroom "
                  "rebuild, which keeps the old data aside";
     } else if (err->status == SR_DIVERGED) {

@@ -52,7 +52,7 @@ void service_audit_read(struct sr_service *service, struct sr_call *call, Protob
     struct sr_err err = {0};
     int status = sr_view_open(store, &view, &err);
     if (status == SR_OK) {
-        status = sr_audit_judge(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
+        status = sr_audit_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
     }
     sr_view_close(view);
     if (status == SR_OK && !sr_call_gather(call, blocks.size)) {

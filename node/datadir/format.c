@@ -85,7 +85,7 @@ static bool read_field(const char *text, const char *name, int base, uint64_t *r
 }
 
 /* The last line is the CRC-32 of those before it. */
-static bool is_whole(const char *text)
+static bool is_checksum_valid(const char *text)
 {
     char expected[32];
     const char *last = strstr(text, "\ncrc32=");
@@ -124,7 +124,7 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
                           ", written by a newer version; this one knows up to %d",
                           dir->path, format, FORMAT_NUMBER);
     }
-    if (!is_whole(text) || format < 1 || !read_field(text, "compatible", 16, &dir->compatible) ||
+    if (!is_checksum_valid(text) || format < 1 || !read_field(text, "compatible", 16, &dir->compatible) ||
         !read_field(text, "incompatible", 16, &incompatible) ||
         !read_field(text, "cluster", 16, &dir->cluster_id) ||
         !read_field(text, "member", 16, &dir->member_id) ||

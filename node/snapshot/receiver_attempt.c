@@ -267,7 +267,7 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
 }
 
 /* Errors that stay if we go on from what is staged. */
-static bool is_spoiled(int status)
+static bool is_staging_corrupt(int status)
 {
     return status == SR_CORRUPT || status == SR_FORMAT || status == SR_KEY;
 }
@@ -281,7 +281,7 @@ int sr_snapshot_receiver_attempt(struct sr_snapshot_receiver *receiver, uint64_t
     int status = fetch_snapshot(&attempt, err);
     sr_bulk_close(attempt.bulk);
     sr_snapshot_writer_close(attempt.writer);
-    if (is_spoiled(status) || (status == SR_CLOSED && is_overtaken(&attempt))) {
+    if (is_staging_corrupt(status) || (status == SR_CLOSED && is_overtaken(&attempt))) {
         (void)receiver->options.discard(receiver->options.arg, NULL);
     }
     sr_gauge_set(&receiver->metrics.receiving, 0);

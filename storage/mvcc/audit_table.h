@@ -61,6 +61,6 @@ int sr_audit_read(struct sr_view *view, const struct sr_audit_span *span, uint64
                   struct sr_buf *out, struct sr_err *err);
 
 /* Let @store fail if @status, from one of these, says that it is damaged. Returns @status. */
-int sr_audit_judge(struct sr_store *store, int status, const struct sr_err *err);
+int sr_audit_fail_if_corrupt(struct sr_store *store, int status, const struct sr_err *err);
 
 #endif

@@ -58,7 +58,7 @@ void sr_compaction_aim(struct sr_compaction *compaction, int64_t target)
     compaction->target = target;
 }
 
-static int damaged(int64_t revision, const char *what, struct sr_err *err)
+static int corrupt(int64_t revision, const char *what, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "compaction: revision %lld: %s", (long long)revision, what);
 }
@@ -75,7 +75,7 @@ static int parse_event(const MDB_val *key, const MDB_val *data, struct event *re
     ret->revision = (int64_t)sr_get_u64(bytes);
     ret->sub = sr_get_u32(bytes + 8);
     if (!sr_record_name(data, &name) || bytes[12] != 0 || bytes[13] != 0) {
-        return damaged(ret->revision, "impossible record", err);
+        return corrupt(ret->revision, "impossible record", err);
     }
     ret->key.encrypted_name_size = name.size;
     memcpy(ret->key.bytes, name.data, name.size);
@@ -164,7 +164,7 @@ static int find_version(struct slice *slice, struct event *event, struct sr_vers
     key = sr_idx_key_val(&event->key);
     status = mdb_cursor_get(slice->idx, &key, &encrypted, MDB_SET_KEY);
     if (status == MDB_NOTFOUND) {
-        return damaged(event->revision, "in the log but not in the index", err);
+        return corrupt(event->revision, "in the log but not in the index", err);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
@@ -172,7 +172,7 @@ static int find_version(struct slice *slice, struct event *event, struct sr_vers
     status = sr_header_decrypt(&slice->store->decryptor, slice->txn, encrypted_name, event->revision,
                             &encrypted, ret_version, err);
     if (status == SR_OK && ret_version->sub != event->sub) {
-        return damaged(event->revision, "index and log differ", err);
+        return corrupt(event->revision, "index and log differ", err);
     }
     return status;
 }

@@ -28,7 +28,7 @@ static int64_t stored_until(const struct sr_view *view)
     return frozen != NULL ? frozen->after : view->tables[SR_ACTIVE]->after;
 }
 
-bool sr_events_are_whole(const struct sr_view *view, int64_t revision)
+bool sr_events_are_available(const struct sr_view *view, int64_t revision)
 {
     return revision >= view->state.compact_revision || table_of(view, revision) != NULL;
 }
@@ -116,7 +116,7 @@ int sr_events_next(struct sr_events *events, struct sr_work *work, struct sr_err
     struct sr_view *view = events->view;
     int status = SR_AGAIN;
 
-    if (view->broken != SR_OK) {
+    if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);
     }
     while (status == SR_AGAIN) {

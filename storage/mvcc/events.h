@@ -39,6 +39,6 @@ void sr_events_close(struct sr_events *events); /* before its view */
 
 /* Whether @view has all events from @revision on. Compaction removes older ones, but never those in
  * memtables, nor any at the compact revision. */
-bool sr_events_are_whole(const struct sr_view *view, int64_t revision);
+bool sr_events_are_available(const struct sr_view *view, int64_t revision);
 
 #endif

@@ -9,7 +9,7 @@
 #define TOMBSTONE_BIT UINT32_C(0x80000000)
 #define ENCRYPTED_BIT    UINT32_C(0x40000000)
 
-static int impossible(int64_t revision, struct sr_err *err)
+static int invalid_header(int64_t revision, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible header", (long long)revision);
 }
@@ -42,7 +42,7 @@ int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
 
     if (version.create_revision < 0 || version.create_revision > revision || version.version < 0 ||
         (version.encrypted && (version.tombstone || version.version == 0))) {
-        return impossible(revision, err);
+        return invalid_header(revision, err);
     }
     *ret_version = version;
     return SR_OK;
@@ -73,7 +73,7 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
 
 static int check_end(const struct sr_reader *reader, int64_t revision, struct sr_err *err)
 {
-    return reader->failed || reader->offset != reader->size ? impossible(revision, err) : SR_OK;
+    return reader->failed || reader->offset != reader->size ? invalid_header(revision, err) : SR_OK;
 }
 
 size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], bool is_short,
@@ -107,7 +107,7 @@ int sr_header_unpack_index(struct sr_bytes in, bool is_short, struct sr_version 
     if (!is_short) {
         return in.size == SR_HEADER_BYTES
                    ? sr_header_unpack(in.data, version->mod_revision, version, err)
-                   : impossible(version->mod_revision, err);
+                   : invalid_header(version->mod_revision, err);
     }
     unpack_short(&reader, version);
     version->sub = (uint32_t)sr_read_varint(&reader);
@@ -123,12 +123,12 @@ int sr_header_unpack_record(struct sr_bytes in, bool is_short, struct sr_version
     uint32_t sub = version->sub;
 
     if (size == 0 || size > in.size) {
-        return impossible(revision, err);
+        return invalid_header(revision, err);
     }
     if (!is_short) {
         int status = sr_header_unpack(in.data + in.size - size, revision, version, err);
         return status == SR_OK && (version->sub != sub || version->value_size != in.size - size)
-                   ? impossible(revision, err)
+                   ? invalid_header(revision, err)
                    : status;
     }
     struct sr_reader reader = {.data = in.data + in.size - size, .size = size - 1};

@@ -108,7 +108,7 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
     if (status != SR_OK) {
         return status;
     }
-    if (lmdb->checked_whole) {
+    if (lmdb->fully_checked) {
         return verify_index(lmdb, txn, path, indexed, err);
     }
     /* One revision early, so that the separators on the way meet the keys on both of their sides.

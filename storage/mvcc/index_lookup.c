@@ -17,15 +17,15 @@ static int compare_keys(const struct sr_view *view, const MDB_val *a, const MDB_
     return sr_name_compare(view->store->lmdb.codec, a->mv_data, a->mv_size, b->mv_data, b->mv_size);
 }
 
-bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key)
+bool sr_index_page_is_intact(struct sr_view *view, const MDB_val *key)
 {
     size_t page_bytes = view->store->lmdb.page_bytes;
     uintptr_t page = (uintptr_t)key->mv_data / page_bytes;
 
-    if (page != view->whole_page && !sr_pages_leaf_is_whole(key->mv_data, page_bytes)) {
+    if (page != view->checked_page && !sr_pages_leaf_is_intact(key->mv_data, page_bytes)) {
         return false;
     }
-    view->whole_page = page;
+    view->checked_page = page;
     sr_read_ahead(&view->idx_ahead, key->mv_data, page_bytes);
     return true;
 }
@@ -33,7 +33,7 @@ bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key)
 static int check_entry(struct sr_view *view, const MDB_val *key, const MDB_val *encrypted,
                        struct sr_version *ret_version)
 {
-    if (!sr_index_page_is_whole(view, key)) {
+    if (!sr_index_page_is_intact(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
     return sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, ret_version, &view->err);

@@ -13,7 +13,7 @@
 
 /* Whether the leaf with @key has the structure of one. It is checked when the view comes to it, and
  * not for each of its entries. */
-bool sr_index_page_is_whole(struct sr_view *view, const MDB_val *key);
+bool sr_index_page_is_intact(struct sr_view *view, const MDB_val *key);
 
 /* Move @cursor, on the index, to the first entry at or after @wanted. Returns 0, MDB_NOTFOUND or
  * another LMDB code. With 0, *@wanted and *@ret_encrypted are the entry found, and

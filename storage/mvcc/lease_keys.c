@@ -145,7 +145,7 @@ static int search_memory(struct sr_lease_search *search, struct sr_view *view, s
 static int take_row(struct sr_lease_search *search, struct sr_view *view, const MDB_val *row,
                     const MDB_val *value, struct sr_err *err)
 {
-    struct sr_bytes whole = {row->mv_data, row->mv_size};
+    struct sr_bytes row_key = {row->mv_data, row->mv_size};
     uint8_t nothing[1];
     if (row->mv_size > ROW_BYTES_MAX ||
         value->mv_size % SR_LINK_BYTES != SR_ENCRYPTED_OVERHEAD_BYTES) {
@@ -154,11 +154,11 @@ static int take_row(struct sr_lease_search *search, struct sr_view *view, const 
     }
     struct sr_bytes links = {value->mv_data, value->mv_size - SR_ENCRYPTED_OVERHEAD_BYTES};
     struct sr_bytes encrypted = {links.data + links.size, SR_ENCRYPTED_OVERHEAD_BYTES};
-    int status = sr_value_decrypt(&view->decryptor, view->txn, SR_DOMAIN_LEASE, whole, encrypted,
+    int status = sr_value_decrypt(&view->decryptor, view->txn, SR_DOMAIN_LEASE, row_key, encrypted,
                                       nothing, &view->err);
     if (status == SR_OK) {
-        search->last_size = whole.size - ID_BYTES;
-        memcpy(search->last, whole.data + ID_BYTES, search->last_size);
+        search->last_size = row_key.size - ID_BYTES;
+        memcpy(search->last, row_key.data + ID_BYTES, search->last_size);
         status = sr_name_decrypt(view->store->lmdb.codec, links,
                                (struct sr_bytes){search->last, search->last_size}, &search->name,
                                &view->err);
@@ -207,7 +207,7 @@ static int search_rows(struct sr_lease_search *search, struct sr_view *view, siz
 int sr_lease_search_go_on(struct sr_lease_search *search, struct sr_view *view, size_t max,
                           struct sr_err *err)
 {
-    if (view->broken != SR_OK) {
+    if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);
     }
     int status = search->began ? SR_OK : search_memory(search, view, err);

@@ -270,7 +270,7 @@ static int is_empty(struct sr_lmdb *lmdb, bool must_exist, bool *ret, struct sr_
 }
 
 /* Check the file before LMDB reads it. */
-static int check_pages(const struct sr_store_options *options, bool *ret_whole, struct sr_err *err)
+static int check_pages(const struct sr_store_options *options, bool *ret_fully_checked, struct sr_err *err)
 {
     char path[PATH_MAX];
     int major = 0;
@@ -285,7 +285,7 @@ static int check_pages(const struct sr_store_options *options, bool *ret_whole, 
     if (snprintf(path, PATH_MAX, "%s/data.mdb", options->dir) >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "path is too long");
     }
-    return sr_pages_check_start(path, "idx", options->check_bytes_max, ret_whole, err);
+    return sr_pages_check_start(path, "idx", options->check_bytes_max, ret_fully_checked, err);
 }
 
 int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial,
@@ -294,7 +294,7 @@ int sr_lmdb_open(const struct sr_store_options *options, struct sr_bytes initial
     struct sr_lmdb lmdb = {.keyring = options->keyring};
     MDB_txn *txn = NULL;
     bool empty = false;
-    int status = check_pages(options, &lmdb.checked_whole, err);
+    int status = check_pages(options, &lmdb.fully_checked, err);
 
     if (status == SR_OK) {
         status = open_env(options, &lmdb, err);

@@ -53,7 +53,7 @@ struct sr_session {
 struct sr_lmdb {
     MDB_env *env;
     size_t page_bytes;
-    bool checked_whole; /* the open has read every page */
+    bool fully_checked; /* the open has read every page */
     MDB_dbi meta;
     MDB_dbi epoch;
     MDB_dbi idx;

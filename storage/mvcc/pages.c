@@ -175,27 +175,27 @@ int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, str
 }
 
 int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
-                         bool *ret_whole, struct sr_err *err)
+                         bool *ret_fully_checked, struct sr_err *err)
 {
     struct sr_page_file file;
     struct tables tables = {.file = &file, .unordered = unordered, .quick = true};
     bool empty = false;
     int status = sr_page_file_open(&file, path, &empty, err);
 
-    *ret_whole = bytes_max == 0 || file.pages * file.page_size <= bytes_max;
-    if (status == SR_OK && !*ret_whole) {
+    *ret_fully_checked = bytes_max == 0 || file.pages * file.page_size <= bytes_max;
+    if (status == SR_OK && !*ret_fully_checked) {
         status = walk_tables(&tables, err);
         if (status == SR_OK) {
             status = check_free(&file, err);
         }
         /* The file seems to be cut off. The whole check tells for sure. */
-        *ret_whole = !sr_page_file_end_is_marked(&file);
+        *ret_fully_checked = !sr_page_file_end_is_marked(&file);
     }
     sr_page_file_close(&file);
     if (status != SR_OK) {
         return sr_err_prefix(err, "%s", path);
     }
-    return *ret_whole ? sr_pages_check(path, unordered, &empty, err) : SR_OK;
+    return *ret_fully_checked ? sr_pages_check(path, unordered, &empty, err) : SR_OK;
 }
 
 int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from,

@@ -39,9 +39,9 @@ struct sr_pages_visitor {
  * writes here), SR_IO. */
 int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err);
 /* The same, if the file has at most @bytes_max, or that is 0. Otherwise the tables that grow with
- * the data are checked from their root to their first leaf only. @ret_whole says which it was. */
+ * the data are checked from their root to their first leaf only. @ret_fully_checked says which it was. */
 int sr_pages_check_start(const char *path, const char *unordered, uint64_t bytes_max,
-                         bool *ret_whole, struct sr_err *err);
+                         bool *ret_fully_checked, struct sr_err *err);
 /* Check table @name, whose keys are ordered as bytes, from the key @from to its end. */
 int sr_pages_check_tail(const char *path, const char *name, struct sr_bytes from,
                         struct sr_err *err);
@@ -50,7 +50,7 @@ int sr_pages_check_table(const char *path, const char *name, const struct sr_pag
                          struct sr_err *err);
 /* Whether a leaf page in LMDB's map has a valid structure. @inside points to a key in it, from a
  * read transaction. Takes only some nanoseconds for each node. */
-bool sr_pages_leaf_is_whole(const void *inside, size_t page_bytes);
+bool sr_pages_leaf_is_intact(const void *inside, size_t page_bytes);
 /* The same, and whether its keys ascend as bytes. */
 bool sr_pages_leaf_ascends(const void *inside, size_t page_bytes);
 

@@ -55,7 +55,7 @@ static size_t count_of(const uint8_t *page)
 
 /* Whether the header divides the page correctly: first the offsets, then free space, then the
  * nodes. */
-static bool has_sane_header(size_t page_size, const uint8_t *page)
+static bool has_valid_header(size_t page_size, const uint8_t *page)
 {
     size_t lower = sr_page_u16(page + 12);
     size_t upper = sr_page_u16(page + 14);
@@ -94,7 +94,7 @@ static inline bool node_of(size_t page_size, const uint8_t *page, size_t i, stru
 
 /* The nodes lie one after the other at the end of the page. Whether they fill that space exactly,
  * and no two begin at the same place. */
-static bool has_sane_nodes(size_t page_size, const uint8_t *page)
+static bool has_valid_nodes(size_t page_size, const uint8_t *page)
 {
     size_t total = 0;
 
@@ -109,12 +109,12 @@ static bool has_sane_nodes(size_t page_size, const uint8_t *page)
     return total == page_size - sr_page_u16(page + 14);
 }
 
-bool sr_pages_leaf_is_whole(const void *inside, size_t page_bytes)
+bool sr_pages_leaf_is_intact(const void *inside, size_t page_bytes)
 {
     const uint8_t *page = (const uint8_t *)inside - (uintptr_t)inside % page_bytes;
 
-    return sr_page_u16(page + 10) == PAGE_LEAF && has_sane_header(page_bytes, page) &&
-           has_sane_nodes(page_bytes, page);
+    return sr_page_u16(page + 10) == PAGE_LEAF && has_valid_header(page_bytes, page) &&
+           has_valid_nodes(page_bytes, page);
 }
 
 /* ---- Order ---- */
@@ -122,7 +122,7 @@ bool sr_pages_leaf_is_whole(const void *inside, size_t page_bytes)
 bool sr_pages_leaf_ascends(const void *inside, size_t page_bytes)
 {
     const uint8_t *page = (const uint8_t *)inside - (uintptr_t)inside % page_bytes;
-    bool ascends = sr_pages_leaf_is_whole(inside, page_bytes);
+    bool ascends = sr_pages_leaf_is_intact(inside, page_bytes);
     struct node node = {0};
     size_t size;
 
@@ -252,8 +252,8 @@ static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct 
     int status = sr_page_read(walk->file, number, page, err);
 
     if (status == SR_OK && (sr_page_u16(page + 10) != (leaf ? PAGE_LEAF : PAGE_BRANCH) ||
-                            !has_sane_header(walk->file->page_size, page) ||
-                            !has_sane_nodes(walk->file->page_size, page))) {
+                            !has_valid_header(walk->file->page_size, page) ||
+                            !has_valid_nodes(walk->file->page_size, page))) {
         status = sr_err_set(err, SR_CORRUPT, "its structure is damaged");
     }
     if (status == SR_OK) {

@@ -154,7 +154,7 @@ static size_t read_head(struct sr_reader *reader, struct sr_bytes *ret_encrypted
     return links * SR_LINK_BYTES;
 }
 
-static int impossible_record(int64_t revision, struct sr_err *err)
+static int invalid_record(int64_t revision, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "revision %lld: impossible record", (long long)revision);
 }
@@ -183,7 +183,7 @@ int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct
         struct sr_reader reader = sr_reader_of(data.mv_data, data.mv_size);
         size = piece == 0 ? read_head(&reader, &name) : size;
         if (reader.failed || data.mv_size == 0) {
-            return impossible_record(version->mod_revision, err);
+            return invalid_record(version->mod_revision, err);
         }
         sr_buf_append(links, reader.data + reader.offset, sr_reader_left(&reader));
     }
@@ -200,7 +200,7 @@ int sr_record_split(const MDB_val *stored, int64_t revision, struct sr_record *r
     ret->links = sr_read_bytes(&reader, read_head(&reader, &ret->encrypted_name));
     ret->encrypted = sr_read_bytes(&reader, reader.size - reader.offset);
     return reader.failed || ret->encrypted.size < SR_ENCRYPTED_OVERHEAD_BYTES
-               ? impossible_record(revision, err)
+               ? invalid_record(revision, err)
                : SR_OK;
 }
 

@@ -59,7 +59,7 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
     struct sr_scan *scan;
     int status;
 
-    sr_check(sr_view_is_open(view) || view->broken != SR_OK);
+    sr_check(sr_view_is_open(view) || view->open_status != SR_OK);
     sr_check(revision >= view->state.compact_revision); /* earlier versions may be gone */
     if (after != NULL && sr_bytes_compare(*after, begin) >= 0) {
         begin = *after;

@@ -28,7 +28,7 @@ static int take_entry(struct sr_lmdb_scan *scan, const MDB_val *key, const MDB_v
 {
     struct sr_view *view = scan->view;
 
-    if (!sr_index_page_is_whole(view, key)) {
+    if (!sr_index_page_is_intact(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: a page is damaged");
     }
     int status =
@@ -147,8 +147,8 @@ int sr_lmdb_scan_open(struct sr_lmdb_scan *scan, struct sr_view *view, struct sr
     scan->view = view;
     scan->revision = revision;
     scan->valid = false;
-    if (view->broken != SR_OK) {
-        return view->broken;
+    if (view->open_status != SR_OK) {
+        return view->open_status;
     }
     sr_lmdb_enter(&view->store->lmdb);
     code = mdb_cursor_open(view->txn, view->store->lmdb.idx, &scan->cursor);

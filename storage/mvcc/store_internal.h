@@ -177,11 +177,11 @@ struct sr_view {
     MDB_txn *txn;    /* reset while the view is closed */
     MDB_cursor *idx;
     MDB_cursor *log;
-    uintptr_t whole_page; /* of idx, that txn has checked last: its address, in pages */
+    uintptr_t checked_page; /* of idx, that txn has checked last: its address, in pages */
     struct sr_read_ahead idx_ahead;
     bool has_leases; /* txn sees their tables */
     bool has_audit;  /* likewise */
-    int broken;      /* not SR_OK: opening failed, err says why, and reads return this */
+    int open_status;      /* not SR_OK: opening failed, err says why, and reads return this */
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */

@@ -222,9 +222,9 @@ static bool may_go_on(const struct sr_store *store, struct sr_subjects_point poi
         open_file(store, file->number, O_RDONLY, &fd, NULL) != SR_OK) {
         return false;
     }
-    bool is_whole = lseek(fd, 0, SEEK_END) >= (off_t)file->bytes;
+    bool is_complete = lseek(fd, 0, SEEK_END) >= (off_t)file->bytes;
     close(fd);
-    return is_whole;
+    return is_complete;
 }
 
 int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjects_point point,

@@ -83,7 +83,7 @@ static int renew(struct sr_view *view, struct sr_err *err)
     /* A transaction that begins before their tables are there cannot use them. */
     view->has_leases = atomic_load(&view->store->lmdb.has_leases);
     view->has_audit = atomic_load(&view->store->lmdb.has_audit);
-    view->whole_page = 0;
+    view->checked_page = 0;
     int status = mdb_txn_renew(view->txn);
 
     if (status != 0) {
@@ -149,7 +149,7 @@ int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
             release_tables(view);
             return status;
         }
-        view->broken = SR_OK;
+        view->open_status = SR_OK;
         if (atomic_load(&store->compacting_to) <= view->state.compact_revision) {
             return SR_OK;
         }
@@ -281,8 +281,8 @@ static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revisi
     struct sr_store *store = view->store;
     struct sr_idx_key name;
 
-    if (view->broken != SR_OK) {
-        return view->broken;
+    if (view->open_status != SR_OK) {
+        return view->open_status;
     }
     if (key.size > SR_KEY_BYTES_MAX) {
         return SR_NOT_FOUND;
@@ -341,7 +341,7 @@ int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_ver
         sr_buf_append(value, bytes.data, bytes.size);
         return SR_OK;
     }
-    sr_check(view->broken == SR_OK && key.size <= SR_KEY_BYTES_MAX);
+    sr_check(view->open_status == SR_OK && key.size <= SR_KEY_BYTES_MAX);
     sr_lmdb_enter(&view->store->lmdb);
     encrypted_name_size =
         sr_name_encrypt(view->store->lmdb.codec, key.data, key.size, encrypted_name);

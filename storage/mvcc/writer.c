@@ -35,7 +35,7 @@ struct sr_view *sr_writer_view(struct sr_store *store)
     }
     /* This can fail only if the disk fails, as the transaction has had its reader slot since the
      * store was opened. Reads through the view then return the error. */
-    view->broken = sr_view_begin(view, true, &view->err);
+    view->open_status = sr_view_begin(view, true, &view->err);
     return view;
 }
 
@@ -58,7 +58,7 @@ void sr_writer_look_up(struct sr_store *store, struct sr_bytes key)
     struct sr_version version = {0};
     struct sr_idx_key name;
 
-    if (view->broken != SR_OK || key.size > SR_KEY_BYTES_MAX ||
+    if (view->open_status != SR_OK || key.size > SR_KEY_BYTES_MAX ||
         sr_memtables_get(view->tables, SR_TABLES, key, INT64_MAX) != NULL) {
         return;
     }

@@ -222,7 +222,7 @@ static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link,
                        struct sr_err *err)
 {
     struct sr_view *view = sr_writer_view(store);
-    if (view->broken != SR_OK) {
+    if (view->open_status != SR_OK) {
         return sr_view_failed(view, err);
     }
     struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);

@@ -92,7 +92,7 @@ int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, 
         status = sign_proof(store, &builder, out, err);
     }
     sr_audit_record_free(record);
-    return sr_audit_judge(store, status, err);
+    return sr_audit_fail_if_corrupt(store, status, err);
 }
 
 /* ---- Marks ---- */
@@ -183,5 +183,5 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
             status == SR_OK ? sr_audit_mark_sign(&base, secret->signing_seed, out, err) : status;
     }
     sr_backup_secret_free(secret);
-    return sr_audit_judge(store, status, err);
+    return sr_audit_fail_if_corrupt(store, status, err);
 }

@@ -11,7 +11,7 @@
 #include "storage/state/cluster_change.h"
 
 /* Whether member @i is valid, in order, and differs from those before it. */
-static bool has_sane_member(const Strongroom__ClusterRecord *record, size_t i)
+static bool has_valid_member(const Strongroom__ClusterRecord *record, size_t i)
 {
     const Strongroom__MemberRecord *member = record->members[i];
     if (!sr_is_member(member, true) || (i > 0 && record->members[i - 1]->id >= member->id)) {
@@ -28,7 +28,7 @@ static bool has_sane_member(const Strongroom__ClusterRecord *record, size_t i)
 }
 
 /* The same for alarm @i, which must belong to a member, or with ID 0 to the cluster. */
-static bool has_sane_alarm(const Strongroom__ClusterRecord *record, size_t i)
+static bool has_valid_alarm(const Strongroom__ClusterRecord *record, size_t i)
 {
     const Strongroom__AlarmRecord *alarm = record->alarms[i];
     return sr_cluster_is_alarm(alarm->alarm) &&
@@ -37,7 +37,7 @@ static bool has_sane_alarm(const Strongroom__ClusterRecord *record, size_t i)
 }
 
 /* The same for the leaving member @i. */
-static bool has_sane_leaving(const Strongroom__ClusterRecord *record, size_t i)
+static bool has_valid_leaving(const Strongroom__ClusterRecord *record, size_t i)
 {
     const Strongroom__MemberRecord *member = record->leaving[i];
     for (size_t k = 0; k < i; k++) {
@@ -57,7 +57,7 @@ bool sr_cluster_is_record(const Strongroom__ClusterRecord *record)
         return false;
     }
     for (size_t i = 0; i < record->n_members; i++) {
-        if (!has_sane_member(record, i)) {
+        if (!has_valid_member(record, i)) {
             return false;
         }
         voters += record->members[i]->voter;
@@ -68,12 +68,12 @@ bool sr_cluster_is_record(const Strongroom__ClusterRecord *record)
         }
     }
     for (size_t i = 0; i < record->n_alarms; i++) {
-        if (!has_sane_alarm(record, i)) {
+        if (!has_valid_alarm(record, i)) {
             return false;
         }
     }
     for (size_t i = 0; i < record->n_leaving; i++) {
-        if (!has_sane_leaving(record, i)) {
+        if (!has_valid_leaving(record, i)) {
             return false;
         }
     }

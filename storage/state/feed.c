@@ -22,7 +22,7 @@ struct sr_feed {
 
 bool sr_feed_is_whole(const struct sr_view *view, int64_t revision)
 {
-    return sr_events_are_whole(view, revision);
+    return sr_events_are_available(view, revision);
 }
 
 struct sr_feed *sr_feed_open(struct sr_view *view, struct sr_event_position position,

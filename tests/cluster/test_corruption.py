@@ -18,7 +18,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from test_failures import everything, wait_equal
 
 EXIT_FAILED = 1
-EXIT_DAMAGED = 4
+EXIT_CORRUPT = 4
 EXIT_DISK = 5
 FLIPS = 3
 # Nothing in these is ever believed.
@@ -100,9 +100,9 @@ def check_start(cluster, node, what, expected):
             wait_for(lambda: not node.is_running(), f"{what}: {node.name} to end")
     code = node.process.wait()
     last = node.log().splitlines()[-1]
-    assert code in (EXIT_DAMAGED, EXIT_FAILED), f"{what}: {code}: {last}"
+    assert code in (EXIT_CORRUPT, EXIT_FAILED), f"{what}: {code}: {last}"
     assert "cannot start" in last or "stopped serving" in last, f"{what}: {last}"
-    assert code == EXIT_DAMAGED or any(word in last for word in (
+    assert code == EXIT_CORRUPT or any(word in last for word in (
         "keyring", "belongs to", "written by a newer version", "is not a Strongroom",
         "master key")), f"{what}: {last}"
     node.process = None
@@ -189,13 +189,13 @@ def test_the_database_is_damaged_while_it_is_open(cluster):
     assert errors > 0
     code = node.process.wait()
     # Some changes of a page that is open make LMDB crash, which serves nothing wrong either.
-    assert code in (EXIT_DAMAGED, EXIT_DISK, -signal.SIGSEGV, -signal.SIGABRT), code
-    if code == EXIT_DAMAGED:
+    assert code in (EXIT_CORRUPT, EXIT_DISK, -signal.SIGSEGV, -signal.SIGABRT), code
+    if code == EXIT_CORRUPT:
         assert "strongroom rebuild" in node.log().splitlines()[-1]
     node.process = None
     cluster.put("goes-on", "1")
     refused = node.run_once()
-    assert refused.returncode == EXIT_DAMAGED and "cannot start" in refused.stderr
+    assert refused.returncode == EXIT_CORRUPT and "cannot start" in refused.stderr
 
 
 def test_the_database_is_cut_while_it_is_open(cluster):
@@ -209,7 +209,7 @@ def test_the_database_is_cut_while_it_is_open(cluster):
         cluster.etcdctl("put", "more", "1", nodes=[n for n in cluster.nodes if n is not node])
         return not node.is_running()
     wait_for(ended, "the node to notice")
-    assert node.process.wait() in (EXIT_DISK, EXIT_DAMAGED), node.log()[-2000:]
+    assert node.process.wait() in (EXIT_DISK, EXIT_CORRUPT), node.log()[-2000:]
     assert "level=fatal" in node.log().splitlines()[-1]
     node.process = None
     cluster.put("goes-on", "1")
@@ -247,9 +247,9 @@ def test_the_log_is_damaged_while_it_is_open(steady):
                 file.write(bytes([byte ^ 4]))
     away.start()
     wait_for(lambda: not leader.is_running(), "the leader to notice")
-    assert leader.process.wait() == EXIT_DAMAGED, leader.log()[-2000:]
+    assert leader.process.wait() == EXIT_CORRUPT, leader.log()[-2000:]
     leader.process = None
     steady.wait_ready()
     wait_equal([node for node in steady.nodes if node is not leader])
     refused = leader.run_once()
-    assert refused.returncode == EXIT_DAMAGED and "segment" in refused.stderr
+    assert refused.returncode == EXIT_CORRUPT and "segment" in refused.stderr

@@ -16,7 +16,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from test_failures import wait_equal
 from workload import Workload
 
-EXIT_DAMAGED = 4
+EXIT_CORRUPT = 4
 EXIT_DISK = 5
 
 pytestmark = pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,

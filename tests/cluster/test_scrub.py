@@ -10,7 +10,7 @@ from cluster import Cluster, wait_for
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from test_image import metric, page
 
-EXIT_DAMAGED = 4
+EXIT_CORRUPT = 4
 COMPLETED = "scrub_completed_timestamp_seconds"
 A_DAY_MS = 86400000
 
@@ -81,10 +81,10 @@ def test_damage_that_nobody_reads_ends_the_node_for_good(node):
             file.write(bytes([byte ^ 1]))
     flip()
     start(node, scrub_interval_ms=100)
-    assert node.wait_exit() == EXIT_DAMAGED
+    assert node.wait_exit() == EXIT_CORRUPT
     assert 'msg="stopped serving" reason="scrub of' in node.log()
     refused = node.run_once()
-    assert refused.returncode == EXIT_DAMAGED and "cannot start" in refused.stderr
+    assert refused.returncode == EXIT_CORRUPT and "cannot start" in refused.stderr
 
     flip()
     serve(node)

@@ -28,8 +28,8 @@ struct target {
 static struct fixture fixture;
 static struct target targets[VALUES_MAX];
 static size_t target_count;
-static uint8_t *image;
-static size_t image_size;
+static uint8_t *file_bytes;
+static size_t file_size;
 static uint64_t durable_index;
 static uint64_t seed = 5;
 
@@ -116,7 +116,7 @@ static void collect(const char *table)
     mdb_env_close(env);
 }
 
-static void load_image(void)
+static void load_file(void)
 {
     char path[128];
     struct stat info;
@@ -126,9 +126,9 @@ static void load_image(void)
     fd = open(path, O_RDONLY);
     assert_true(fd >= 0);
     assert_int_equal(fstat(fd, &info), 0);
-    image_size = (size_t)info.st_size;
-    image = sr_alloc(image_size);
-    assert_int_equal(read(fd, image, image_size), image_size);
+    file_size = (size_t)info.st_size;
+    file_bytes = sr_alloc(file_size);
+    assert_int_equal(read(fd, file_bytes, file_size), file_size);
     close(fd);
 }
 
@@ -222,20 +222,20 @@ static bool check_reads(void)
 {
     struct sr_view *view;
     struct sr_err err = {0};
-    bool whole = true;
+    bool intact = true;
 
     fixture_ok(sr_view_open(fixture.store, &view, &err), &err);
     for (int64_t number = 0; number < KEYS; number++) {
         for (int64_t revision = REVISIONS; revision >= 2; revision -= 2) {
-            whole &= check_get(view, number, revision);
+            intact &= check_get(view, number, revision);
         }
     }
-    whole &= check_scan(view);
+    intact &= check_scan(view);
     sr_view_close(view);
-    if (whole) {
+    if (intact) {
         assert_int_equal(sr_store_failure(fixture.store, &err), SR_OK);
     }
-    return whole;
+    return intact;
 }
 
 /* Open the store and read everything; true when nothing was found to be wrong. */
@@ -250,10 +250,10 @@ static bool check_all(void)
         }
         return false;
     }
-    bool whole = check_reads();
+    bool intact = check_reads();
     sr_store_close(fixture.store);
     fixture.store = NULL;
-    return whole;
+    return intact;
 }
 
 static int set_up_with(bool indexed)
@@ -276,7 +276,7 @@ static int set_up_with(bool indexed)
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
         collect(tables[i]);
     }
-    load_image();
+    load_file();
     return 0;
 }
 

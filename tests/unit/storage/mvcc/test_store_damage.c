@@ -8,18 +8,18 @@
 /* Write the file with byte @offset of @target changed, wherever it is; NULL: as it was. */
 static void write_image(const struct target *target, size_t offset)
 {
-    uint8_t *copy = sr_memdup(image, image_size);
+    uint8_t *copy = sr_memdup(file_bytes, file_size);
     uint8_t *at = copy;
     size_t found = 0;
 
-    while (target != NULL && (at = memmem(at, image_size - (size_t)(at - copy), target->bytes,
+    while (target != NULL && (at = memmem(at, file_size - (size_t)(at - copy), target->bytes,
                                           target->size)) != NULL) {
         at[offset] ^= (uint8_t)(1 + fixture_random(&seed) % 255);
         at++;
         found++;
     }
     assert_true(target == NULL || found > 0);
-    write_bytes(copy, image_size);
+    write_bytes(copy, file_size);
     sr_free(copy);
 }
 
@@ -40,7 +40,7 @@ static int tear_down(void **state)
 {
     (void)state;
     fixture_close(&fixture);
-    sr_free(image);
+    sr_free(file_bytes);
     return 0;
 }
 
@@ -67,10 +67,10 @@ static void every_damaged_value_is_found(void **state)
 /* Exchange two values of one size, in old copies of their pages too. */
 static void swap(const struct target *a, const struct target *b)
 {
-    uint8_t *end = image + image_size;
+    uint8_t *end = file_bytes + file_size;
     size_t found = 0;
 
-    for (uint8_t *at = image; at + a->size <= end; at++) {
+    for (uint8_t *at = file_bytes; at + a->size <= end; at++) {
         bool is_a = memcmp(at, a->bytes, a->size) == 0;
         if (!is_a && memcmp(at, b->bytes, b->size) != 0) {
             continue;

@@ -316,7 +316,7 @@ static void check_events(void (*meanwhile)(void))
         struct sr_work work = {.left = 1 + any(100)};
         int status = SR_OK;
         fixture_ok(sr_view_open(fixture.store, &view, &err), &err);
-        if (!sr_events_are_whole(view, revision)) {
+        if (!sr_events_are_available(view, revision)) {
             assert_true(revision < sr_view_compact_revision(view));
             sr_view_close(view);
             return;

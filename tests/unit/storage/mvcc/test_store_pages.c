@@ -39,7 +39,7 @@ static int tear_down(void **state)
 {
     (void)state;
     fixture_close(&fixture);
-    sr_free(image);
+    sr_free(file_bytes);
     return 0;
 }
 
@@ -58,20 +58,20 @@ static void put_byte(size_t offset, uint8_t byte)
 /* check_all fails the test when anything is read that is not the truth. */
 static void flip(size_t offset)
 {
-    put_byte(offset, image[offset] ^ (uint8_t)(1 + fixture_random(&seed) % 255));
+    put_byte(offset, file_bytes[offset] ^ (uint8_t)(1 + fixture_random(&seed) % 255));
     if (check_all()) {
         harmless++;
     } else {
         refused++;
     }
-    put_byte(offset, image[offset]);
+    put_byte(offset, file_bytes[offset]);
 }
 
 static void any_byte_may_flip(void **state)
 {
     (void)state;
     refused = harmless = 0;
-    for (size_t page = 0; page < image_size; page += PAGE) {
+    for (size_t page = 0; page < file_size; page += PAGE) {
         size_t header = page < 2 * PAGE ? META : HEADER;
         for (size_t at = fixture_random(&seed) % EVERY; at < header; at += EVERY) {
             flip(page + at);
@@ -92,15 +92,15 @@ static void the_file_may_end_anywhere(void **state)
 
     (void)state;
     fixture.options.must_exist = true;
-    for (size_t size = 0; size < image_size; size += size % PAGE == 0 ? 1 : PAGE / 3) {
-        write_bytes(image, size);
+    for (size_t size = 0; size < file_size; size += size % PAGE == 0 ? 1 : PAGE / 3) {
+        write_bytes(file_bytes, size);
         if (check_all()) {
             continue;
         }
         needed++;
     }
-    assert_true(needed > image_size / PAGE);
-    write_bytes(image, image_size);
+    assert_true(needed > file_size / PAGE);
+    write_bytes(file_bytes, file_size);
     assert_true(check_all());
 }
 
@@ -110,18 +110,18 @@ static void pages_are_exchanged(void **state)
     size_t found = 0;
 
     (void)state;
-    for (size_t from = 0; from < image_size; from += PAGE) {
-        for (size_t to = fixture_random(&seed) % EVERY * PAGE; to < image_size;
+    for (size_t from = 0; from < file_size; from += PAGE) {
+        for (size_t to = fixture_random(&seed) % EVERY * PAGE; to < file_size;
              to += EVERY * PAGE) {
-            uint8_t *copy = sr_memdup(image, image_size);
-            memcpy(copy + to, image + from, PAGE);
-            memcpy(copy + to, image + to, 8); /* its number, as whoever put it there would see to */
-            write_bytes(copy, image_size);
+            uint8_t *copy = sr_memdup(file_bytes, file_size);
+            memcpy(copy + to, file_bytes + from, PAGE);
+            memcpy(copy + to, file_bytes + to, 8); /* its number, as whoever put it there would see to */
+            write_bytes(copy, file_size);
             found += !check_all();
             sr_free(copy);
         }
     }
-    assert_true(found > image_size / PAGE / EVERY);
+    assert_true(found > file_size / PAGE / EVERY);
 }
 
 /* Names, and the sizes before them, that change while the store is open. They are nowhere else to
@@ -134,21 +134,21 @@ static void names_may_change_while_it_is_open(void **state)
     (void)state;
     for (size_t i = 0; i < target_count; i++) {
         const struct target *target = &targets[i];
-        uint8_t *at = image;
+        uint8_t *at = file_bytes;
         if (strcmp(target->table, "idx") != 0) {
             continue;
         }
-        while ((at = memmem(at, image_size - (size_t)(at - image), target->bytes, target->size)) !=
+        while ((at = memmem(at, file_size - (size_t)(at - file_bytes), target->bytes, target->size)) !=
                NULL) {
             for (size_t back = 1; back <= NAME + NAME_SIZE;
                  back += 1 + fixture_random(&seed) % 25) {
-                size_t offset = (size_t)(at - image) - back;
+                size_t offset = (size_t)(at - file_bytes) - back;
                 fixture_open(&fixture);
-                put_byte(offset, image[offset] ^ (uint8_t)(1u << fixture_random(&seed) % 8));
+                put_byte(offset, file_bytes[offset] ^ (uint8_t)(1u << fixture_random(&seed) % 8));
                 found += !check_reads();
                 sr_store_close(fixture.store);
                 fixture.store = NULL;
-                put_byte(offset, image[offset]);
+                put_byte(offset, file_bytes[offset]);
                 tried++;
             }
             at++;

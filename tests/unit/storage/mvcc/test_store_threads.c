@@ -190,7 +190,7 @@ static void *follow_loop(void *arg)
             problem(err.text, 0);
             break;
         }
-        if (!sr_events_are_whole(view, revision)) {
+        if (!sr_events_are_available(view, revision)) {
             revision = sr_view_compact_revision(view); /* compaction was faster */
         }
         revision = follow_events(view, revision);
