@@ -69,10 +69,10 @@ static int lose_largest(struct census *census)
 
 static int survivable(struct census census)
 {
-    int majority = census.voters / 2 + 1;
+    int quorum = census.voters / 2 + 1;
     int healthy = census.healthy;
     int lost_zones = -1;
-    while (healthy >= majority) {
+    while (healthy >= quorum) {
         lost_zones++;
         healthy -= lose_largest(&census); /* a healthy voter is in one of them */
     }

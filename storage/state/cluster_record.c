@@ -19,7 +19,7 @@
 /* ---- One record ---- */
 
 /* Whether more than half of the voters' disks have room. */
-static bool majority_has_space(const Strongroom__ClusterRecord *record)
+static bool quorum_has_space(const Strongroom__ClusterRecord *record)
 {
     size_t voters = 0;
     size_t full = 0;
@@ -44,7 +44,7 @@ static unsigned alarms_of(const Strongroom__ClusterRecord *record, uint64_t own_
             alarms |= SR_ALARM_CORRUPT | (alarm->member_id == own_id ? SR_ALARM_CORRUPT_HERE : 0u);
         }
     }
-    return majority_has_space(record) ? alarms : alarms | SR_ALARM_NO_PUTS;
+    return quorum_has_space(record) ? alarms : alarms | SR_ALARM_NO_PUTS;
 }
 
 /* Unpack a record that may come from outside; NULL when it is not valid. protobuf-c keeps unknown

@@ -118,7 +118,7 @@ static void start_round(struct sr_core *core)
 
 /* Whether we are a majority with @requester, or if that is NULL, with those who confirmed this round.
  */
-static bool is_majority(struct sr_core *core, const struct sr_core_peer *requester)
+static bool has_quorum(struct sr_core *core, const struct sr_core_peer *requester)
 {
     const struct raft_configuration *conf = &core->raft.configuration;
     unsigned voters = 0;
@@ -168,7 +168,7 @@ static void respond_without_round(struct sr_core *core)
     for (size_t i = 0; i < core->peer_count; i++) {
         struct sr_core_peer *peer = &core->peers[i];
         if (peer->read_waiting && peer->read_term_waiting == raft_current_term(&core->raft) &&
-            is_majority(core, peer)) {
+            has_quorum(core, peer)) {
             take_request(peer);
             send_index(core, peer, read_index(core));
         }
@@ -186,7 +186,7 @@ void sr_core_reads_lead(struct sr_core *core)
     }
     respond_without_round(core);
     for (;;) {
-        if (reads->is_in_flight && !is_majority(core, NULL)) {
+        if (reads->is_in_flight && !has_quorum(core, NULL)) {
             return;
         }
         if (reads->is_in_flight) {
