@@ -48,7 +48,7 @@ static long long value_of(const struct sr_admin_members *view,
     case CAUGHT_UP:
         return progress->caught_up;
     case SET_BACK:
-        return progress->set_back;
+        return progress->rolled_back;
     case LAG:
         return sr_member_lag(view->progress, view->progress_count, progress);
     case SNAPSHOT_BYTES:

@@ -66,7 +66,7 @@ bool sr_admin_is_current_voter(const struct sr_admin_options *node)
     sr_admin_members_get(node, &view);
     const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
     bool is_current = own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
-                      own->role == SR_ROLE_VOTER && own->caught_up && !own->set_back &&
+                      own->role == SR_ROLE_VOTER && own->caught_up && !own->rolled_back &&
                       (view.record == NULL || view.record->restarting != node->member_id);
     sr_admin_members_free(&view);
     return is_current;

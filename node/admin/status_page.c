@@ -24,7 +24,7 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
     }
     sr_json_bool(json, "up", progress->up);
     sr_json_bool(json, "caught_up", progress->caught_up);
-    sr_json_bool(json, "set_back", progress->set_back);
+    sr_json_bool(json, "set_back", progress->rolled_back);
     sr_json_number(json, "match_index", progress->match_index);
     int64_t lag = sr_member_lag(view->progress, view->progress_count, progress);
     if (lag < 0) {

@@ -114,7 +114,7 @@ static void add_progress(struct view *view, const struct sr_service *service,
             member->role = role_of(one->role);
             member->up = one->up;
             member->caught_up = one->caught_up && member->id != record->restarting;
-            member->set_back = one->set_back;
+            member->set_back = one->rolled_back;
             member->match_index = one->match_index;
             int64_t lag = sr_member_lag(progress, count, one);
             member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;

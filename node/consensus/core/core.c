@@ -317,7 +317,7 @@ void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info
         .commit_index = core->applies.seen,
         .applied_index = core->applies.applied,
         .log_full = core->log_full,
-        .in_doubt = !sr_core_rollback_may_stand(core),
-        .set_back = core->rollback.finding.member != 0,
+        .is_unverified = !sr_core_rollback_can_campaign(core),
+        .rolled_back = core->rollback.finding.member != 0,
     };
 }

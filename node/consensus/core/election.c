@@ -96,7 +96,7 @@ void sr_core_election_tick(struct sr_core *core)
         return;
     }
     bool silent = core->now_ms - core->leader_contact_ms >= core->options.election_timeout_ms;
-    bool may_stand = sr_core_is_voter(core, core->options.self) && sr_core_rollback_may_stand(core);
+    bool may_stand = sr_core_is_voter(core, core->options.self) && sr_core_rollback_can_campaign(core);
     if (sr_core_sole_voter(core)) {
         if (timer_expires(core) && sr_core_guarded(core, SR_GUARD_SOLE_TERM)) {
             take_term(core, core->raft.current_term + 1);
@@ -141,7 +141,7 @@ void sr_core_election_turn(struct sr_core *core)
     }
     if (raft->state == RAFT_LEADER || raft->follower_state.current_leader.id != 0) {
         core->stands_until_ms = 0;
-    } else if (raft->last_stored == raft_last_index(raft) && sr_core_rollback_may_stand(core)) {
+    } else if (raft->last_stored == raft_last_index(raft) && sr_core_rollback_can_campaign(core)) {
         raft->election_timer_start =
             core->now_ms - raft->follower_state.randomized_election_timeout;
         sr_core_raft_tick(core);

@@ -25,8 +25,8 @@ struct sr_consensus_info {
     /* For how long the oldest write to this node's disk has been waiting; 0: none waits. The
      * consensus loop may wait for the disk, too. Then no leader is known. */
     uint64_t disk_waits_ms;
-    bool in_doubt; /* the rollback check keeps it from standing for election */
-    bool set_back; /* its log lacks what it once had */
+    bool is_unverified; /* the rollback check keeps it from standing for election */
+    bool rolled_back; /* its log lacks what it once had */
 };
 
 struct sr_consensus_metrics {
@@ -42,7 +42,7 @@ struct sr_consensus_metrics {
     struct sr_counter retention_given_up; /* log kept for one of them grew beyond its bounds */
     struct sr_counter rejected_messages;   /* of peers, which broke a rule of the protocol */
     struct sr_counter contradictions;     /* of committed entries, by a leader */
-    struct sr_counter set_backs;          /* of this node: its log lacks what it once had */
+    struct sr_counter rollbacks_detected;          /* of this node: its log lacks what it once had */
     struct sr_counter rollback_timeouts;  /* of the rollback check */
     struct sr_counter rollback_conflicts; /* skipped voters that returned with discarded entries */
     struct sr_counter membership_changes; /* of libraft's configuration, as leader */

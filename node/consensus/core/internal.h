@@ -71,12 +71,12 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RollbackCheck *report);
 /* Whether @peer may not know yet that this node has restarted. It would attribute an acknowledgment
  * to the previous run, and report a rollback. */
-bool sr_core_rollback_owes_report(const struct sr_core *core, const struct sr_core_peer *peer);
+bool sr_core_rollback_report_pending(const struct sr_core *core, const struct sr_core_peer *peer);
 /* Records that @peer has stored @term, and has synced its log up to @index in that term. */
 void sr_core_rollback_record(struct sr_core_peer *peer, uint64_t term, uint64_t index);
 /* Whether this node may vote for a candidate whose log ends at @last. */
-bool sr_core_rollback_may_elect(const struct sr_core *core, struct sr_log_position last);
-bool sr_core_rollback_may_stand(const struct sr_core *core);
+bool sr_core_rollback_can_vote_for(const struct sr_core *core, struct sr_log_position last);
+bool sr_core_rollback_can_campaign(const struct sr_core *core);
 
 /* retention.c */
 /* @peer needs entry @needs, which is not in the log any more. */

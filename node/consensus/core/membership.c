@@ -65,7 +65,7 @@ bool sr_core_is_impaired(struct sr_core *core, uint64_t member)
     if (member == core->options.self) {
         return core->yielding || core->stepping_down || core->log_full || core->state_full ||
                sr_core_log_hangs(core) ||
-               (!sr_core_rollback_may_stand(core) && !sr_core_leads(core));
+               (!sr_core_rollback_can_campaign(core) && !sr_core_leads(core));
     }
     return sr_core_is_responsive(core, member) && sr_core_peer(core, member)->impaired;
 }

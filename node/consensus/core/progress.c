@@ -25,7 +25,7 @@ static void add_member(struct sr_core *core, uint64_t member)
     *one = (struct sr_member_progress){.id = member, .role = sr_core_role(core, member)};
     one->up = sr_core_is_responsive(core, member);
     one->caught_up = sr_core_caught_up(core, member);
-    one->set_back = peer == NULL ? core->rollback.finding.member != 0
+    one->rolled_back = peer == NULL ? core->rollback.finding.member != 0
                                  : peer->rollback.is_rolled_back || peer->lost != 0;
     one->match_index = raft_match_index(&core->raft, member, &match) == 0 ? match : 0;
     if (peer != NULL) {
@@ -63,7 +63,7 @@ static void broadcast(struct sr_core *core)
         members[i].match_index = one->match_index;
         members[i].image_bytes = one->snapshot_bytes;
         members[i].image_total = one->snapshot_total;
-        members[i].set_back = one->set_back;
+        members[i].set_back = one->rolled_back;
         pointers[i] = &members[i];
     }
     message.term = raft_current_term(&core->raft);
@@ -134,7 +134,7 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
             .match_index = one->match_index,
             .snapshot_bytes = one->image_bytes,
             .snapshot_total = one->image_total,
-            .set_back = one->set_back,
+            .rolled_back = one->set_back,
         };
     }
     progress->count = message->n_members;

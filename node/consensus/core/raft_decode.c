@@ -42,7 +42,7 @@ static void decode_vote(struct sr_core *core, struct sr_core_peer *peer,
         .pre_vote = message->pre_vote,
     };
     struct sr_log_position last = {message->last_log_term, message->last_log_index};
-    if (!sr_core_rollback_may_elect(core, last)) {
+    if (!sr_core_rollback_can_vote_for(core, last)) {
         return;
     }
     sr_core_election_vote(core, peer, &vote);
@@ -58,7 +58,7 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
     if (core->raft.state != RAFT_CANDIDATE && sr_core_guarded(core, SR_GUARD_VOTE_RESULT)) {
         return; /* late, as happens after every election */
     }
-    if (!sr_core_rollback_may_stand(core)) {
+    if (!sr_core_rollback_can_campaign(core)) {
         return;
     }
     struct raft_message result = {.type = RAFT_REQUEST_VOTE_RESULT};
@@ -80,7 +80,7 @@ static void decode_timeout_now(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_reject_message(core, peer, "timeout now: term or last entry");
         return;
     }
-    if (!sr_core_rollback_may_stand(core)) {
+    if (!sr_core_rollback_can_campaign(core)) {
         return;
     }
     if (sr_core_sole_voter(core)) {

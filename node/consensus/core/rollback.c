@@ -33,19 +33,19 @@ static struct sr_log_position position_at(const struct sr_core *core, uint64_t i
     return (struct sr_log_position){sr_core_term_of(core, index), index};
 }
 
-bool sr_core_rollback_may_elect(const struct sr_core *core, struct sr_log_position last)
+bool sr_core_rollback_can_vote_for(const struct sr_core *core, struct sr_log_position last)
 {
     const struct sr_core_rollback *check = &core->rollback;
     return !check->is_waiting && !is_ahead(check->floor, last) &&
            !is_ahead(check->finding.position, last);
 }
 
-bool sr_core_rollback_may_stand(const struct sr_core *core)
+bool sr_core_rollback_can_campaign(const struct sr_core *core)
 {
-    return sr_core_rollback_may_elect(core, position_at(core, core->log_last));
+    return sr_core_rollback_can_vote_for(core, position_at(core, core->log_last));
 }
 
-bool sr_core_rollback_owes_report(const struct sr_core *core, const struct sr_core_peer *peer)
+bool sr_core_rollback_report_pending(const struct sr_core *core, const struct sr_core_peer *peer)
 {
     return sr_core_guarded(core, SR_GUARD_ROLLBACK) && peer->rollback.report_ms == 0;
 }
@@ -146,7 +146,7 @@ static bool detect_rollback(struct sr_core *core, const struct sr_core_peer *pee
     }
     if (!check->is_detected) {
         check->is_detected = true;
-        sr_count(&core->metrics->set_backs, 1);
+        sr_count(&core->metrics->rollbacks_detected, 1);
         sr_log(SR_LOG_ERROR, "consensus", "data directory rollback detected",
                "reported_by=%016" PRIx64 " term=%" PRIu64 " index=%" PRIu64 " own_term=%" PRIu64
                " own_index=%" PRIu64 " advice=\"an older copy of the directory was restored, or "

@@ -165,7 +165,7 @@ static void a_finding_survives_restarts_and_timeouts(uint64_t seed)
     roll_back();
     start(victim);
     sim_run(&sim, 500, NULL);
-    assert_int_equal(COUNT(victim, set_backs), 1);
+    assert_int_equal(COUNT(victim, rollbacks_detected), 1);
     sim_crash(&sim, leader);
     start(third);
     assert_false(sim_run(&sim, 3 * TIMEOUT_MS, sim_has_leader));
@@ -362,7 +362,7 @@ static void one_member_is_dead_and_another_rolled_back(uint64_t seed)
     assert_int_equal(sim.nodes[victim].disk.finding.member, 0);
     restart(victim);
     sim_run(&sim, 1000, NULL);
-    assert_int_equal(COUNT(victim, set_backs), 1);
+    assert_int_equal(COUNT(victim, rollbacks_detected), 1);
     finish();
 }
 
@@ -447,7 +447,7 @@ static void restarts_with_intact_disks_raise_no_alarm(uint64_t seed)
     }
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(
-            COUNT(i, set_backs) + COUNT(i, rollback_timeouts) + COUNT(i, rollback_conflicts), 0);
+            COUNT(i, rollbacks_detected) + COUNT(i, rollback_timeouts) + COUNT(i, rollback_conflicts), 0);
     }
     finish();
 }
@@ -467,7 +467,7 @@ static void a_late_link_raises_no_alarm(uint64_t seed)
     sim_run(&sim, 300, NULL);
     sim.nodes[victim].paused = false;
     sim_run(&sim, 2 * ELECTION_MS, NULL);
-    assert_int_equal(COUNT(victim, set_backs), 0);
+    assert_int_equal(COUNT(victim, rollbacks_detected), 0);
     finish();
 }
 
