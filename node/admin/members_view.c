@@ -16,7 +16,7 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
 {
     *ret = (struct sr_admin_members){0};
     sr_consensus_info(node->consensus, &ret->info);
-    if (sr_store_cluster(node->store, &ret->record, NULL) != SR_OK) {
+    if (sr_store_membership(node->store, &ret->record, NULL) != SR_OK) {
         ret->record = NULL;
     }
     ret->progress_count =

@@ -28,7 +28,7 @@ _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256"
 
 const Strongroom__LoginRules *service_login_rules(const struct sr_service *service)
 {
-    const Strongroom__UsersRecord *record = sr_access_record(service->access);
+    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
     return record->rules != NULL ? record->rules : &service->context->login_rules;
 }
 
@@ -71,7 +71,7 @@ enum sr_api_error service_identify(struct sr_service *service, const struct sr_c
 {
     const struct sr_access *access = service->access;
     strongroom__caller__init(ret);
-    if (!sr_access_record(access)->enabled) {
+    if (!sr_access_auth_state(access)->enabled) {
         return service->context->login_rules.required ? SR_API_AUTH_PENDING : SR_API_NONE;
     }
     bool has_token = call->token[0] != 0;
@@ -92,7 +92,7 @@ enum sr_api_error service_admit_anonymous(struct sr_service *service, const stru
     }
     Strongroom__Caller caller;
     enum sr_api_error error = service_identify(service, call, &caller);
-    if (error == SR_API_NONE && !sr_access_record(service->access)->enabled) {
+    if (error == SR_API_NONE && !sr_access_auth_state(service->access)->enabled) {
         error = SR_API_USER_EMPTY;
     }
     *call->has_logged_in |= error == SR_API_NONE;
@@ -107,7 +107,7 @@ enum sr_api_error service_permits(struct sr_service *service, const struct sr_ca
 {
     Strongroom__Caller caller;
     enum sr_api_error error = service_identify(service, call, &caller);
-    if (error != SR_API_NONE || !sr_access_record(service->access)->enabled) {
+    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
         return error;
     }
     return sr_access_permits(service->access, caller.user, right, key, range_end)
@@ -160,7 +160,7 @@ enum sr_api_error service_permits_request(struct sr_service *service, const stru
     if (error != SR_API_NONE && !is_about_keys(message) && service_is_listed(service, call)) {
         return SR_API_NONE; /* an administrator, who asks about the cluster */
     }
-    if (error != SR_API_NONE || !sr_access_record(service->access)->enabled) {
+    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
         return error;
     }
     return permits_keys(service->access, caller.user, message) ? SR_API_NONE
@@ -171,7 +171,7 @@ enum sr_api_error service_permits_root(struct sr_service *service, const struct 
 {
     Strongroom__Caller caller;
     enum sr_api_error error = service_identify(service, call, &caller);
-    if (error != SR_API_NONE || !sr_access_record(service->access)->enabled) {
+    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
         return error;
     }
     return sr_access_is_root(service->access, caller.user) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
@@ -181,7 +181,7 @@ enum sr_api_error service_permits_export(struct sr_service *service, const struc
 {
     Strongroom__Caller caller;
     enum sr_api_error error = service_identify(service, call, &caller);
-    if (error != SR_API_NONE || !sr_access_record(service->access)->enabled) {
+    if (error != SR_API_NONE || !sr_access_auth_state(service->access)->enabled) {
         return error;
     }
     return sr_access_has_role(service->access, caller.user, "export") ? SR_API_NONE

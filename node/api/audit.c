@@ -20,7 +20,7 @@ void service_audit_init(struct sr_service *service)
 
 void service_audit_close(struct sr_service *service)
 {
-    sr_audit_record_free(service->audit->record);
+    sr_audit_state_free(service->audit->record);
     sr_audit_description_close(&service->audit->description);
     sr_free(service->audit);
 }
@@ -30,7 +30,7 @@ const Strongroom__V1__AuditRecord *service_audit_record(struct sr_service *servi
     struct service_audit *audit = service->audit;
     if (audit->record == NULL ||
         audit->record->epoch != sr_store_audit_epoch(service->context->store)) {
-        sr_audit_record_free(audit->record);
+        sr_audit_state_free(audit->record);
         audit->record = sr_store_audit(service->context->store);
     }
     return audit->record;

@@ -110,7 +110,7 @@ void service_auth_status(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_INVALID_TOKEN);
         return;
     }
-    const Strongroom__UsersRecord *record = sr_access_record(service->access);
+    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
     Etcdserverpb__AuthStatusResponse response = ETCDSERVERPB__AUTH_STATUS_RESPONSE__INIT;
     response.enabled = record->enabled;
     response.authrevision = record->revision;
@@ -148,7 +148,7 @@ void service_user_list(struct sr_service *service, struct sr_call *call, Protobu
     if (!service_is_caught_up(service, call)) {
         return;
     }
-    const Strongroom__UsersRecord *record = sr_access_record(service->access);
+    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
     Etcdserverpb__AuthUserListResponse response = ETCDSERVERPB__AUTH_USER_LIST_RESPONSE__INIT;
     response.users = sr_calloc(record->n_users + 1, sizeof(char *));
     response.n_users = record->n_users;
@@ -210,7 +210,7 @@ void service_role_list(struct sr_service *service, struct sr_call *call, Protobu
     if (!service_is_caught_up(service, call)) {
         return;
     }
-    const Strongroom__UsersRecord *record = sr_access_record(service->access);
+    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
     Etcdserverpb__AuthRoleListResponse response = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
     response.roles = sr_calloc(record->n_roles + 1, sizeof(char *));
     response.n_roles = record->n_roles;

@@ -315,7 +315,7 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
     if (!service_is_caught_up(service, call)) {
         return;
     }
-    if (!sr_access_record(service->access)->enabled) {
+    if (!sr_access_auth_state(service->access)->enabled) {
         sr_call_fail_api(call, service->context->login_rules.required ? SR_API_AUTH_PENDING
                                                                       : SR_API_AUTH_NOT_ENABLED);
         return;

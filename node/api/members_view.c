@@ -44,7 +44,7 @@ Strongroom__ClusterRecord *service_record(const struct sr_service *service)
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err = {0};
     /* It was unpacked when it was applied, so it can be unpacked now. */
-    sr_check(sr_store_cluster(service->context->store, &record, &err) == SR_OK);
+    sr_check(sr_store_membership(service->context->store, &record, &err) == SR_OK);
     if (record->epoch == 0) {
         add_initial_members(service->context, record);
     }

@@ -268,7 +268,7 @@ static enum sr_api_error check_lease(struct sr_service *service,
         error = service_identify(service, pending->call, &caller);
     }
     bool matters = pending->kind == SERVICE_LEASE && pending->with_keys && error == SR_API_NONE &&
-                   sr_access_record(service->access)->enabled;
+                   sr_access_auth_state(service->access)->enabled;
     return matters && !sr_lease_read_permitted(pending->lease_read, service->access, caller.user)
                ? SR_API_PERMISSION_DENIED
                : error;

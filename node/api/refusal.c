@@ -40,10 +40,10 @@ static bool is_for_administrators(struct sr_service *service, const struct servi
                                   const ProtobufCMessage *message)
 {
     if (method->run == service_compact) { /* otherwise authorize_compaction decides */
-        return !sr_access_record(service->access)->enabled;
+        return !sr_access_auth_state(service->access)->enabled;
     }
     return is_guarded(method, message) ||
-           ((method->also & ROOT) != 0 && !sr_access_record(service->access)->enabled);
+           ((method->also & ROOT) != 0 && !sr_access_auth_state(service->access)->enabled);
 }
 
 /* Why the user of a GUARDED call may not make it, if its certificate may. */

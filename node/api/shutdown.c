@@ -38,7 +38,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     size_t count = sr_consensus_progress(consensus, progress, &age_ms);
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err = {0};
-    if (count == 0 || sr_store_cluster(store, &record, &err) != SR_OK) {
+    if (count == 0 || sr_store_membership(store, &record, &err) != SR_OK) {
         return check; /* nothing is known that a rule could judge */
     }
     sr_consensus_info(consensus, &info);
@@ -98,7 +98,7 @@ static bool is_removed(struct sr_store *store, uint64_t self)
 {
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err = {0};
-    if (sr_store_cluster(store, &record, &err) != SR_OK) {
+    if (sr_store_membership(store, &record, &err) != SR_OK) {
         return false;
     }
     bool removed = sr_cluster_has_removed(record, self);

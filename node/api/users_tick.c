@@ -40,7 +40,7 @@ bool api_propose_auth_async(struct sr_service *service, Strongroom__AuthChange *
  * clients, so they wait for the audit log if that is configured. */
 static bool should_propose_rules(struct sr_service *service)
 {
-    const Strongroom__UsersRecord *record = sr_access_record(service->access);
+    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
     const Strongroom__LoginRules *rules = &service->context->login_rules;
     if (rules->required && !record->enabled) {
         return !service->context->audit.enabled || service_audit_is_on(service);

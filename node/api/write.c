@@ -68,7 +68,7 @@ struct service_pending *service_propose(struct sr_service *service, struct sr_ca
         service_fill_caller(service, call, &caller);
         command->user = &caller;
     }
-    pending->is_anonymous = !sr_access_record(service->access)->enabled;
+    pending->is_anonymous = !sr_access_auth_state(service->access)->enabled;
     command->wall_ms = sr_clock_wall_ms();
     enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
                                                service->context->request_bytes_max);

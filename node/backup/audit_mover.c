@@ -324,6 +324,6 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
             delete_expired(mover, i, catalog, expiry.base.number);
         }
     }
-    sr_audit_record_free(catalog);
+    sr_audit_state_free(catalog);
     strongroom__offsite_record__free_unpacked(catalog, NULL);
 }

@@ -64,7 +64,7 @@ static bool is_member(void *arg, uint64_t member)
 {
     const struct sr_backups *backups = arg;
     Strongroom__ClusterRecord *membership = NULL;
-    if (sr_store_cluster(backups->store, &membership, NULL) != SR_OK) {
+    if (sr_store_membership(backups->store, &membership, NULL) != SR_OK) {
         return true;
     }
     bool found = membership->epoch == 0;
@@ -79,7 +79,7 @@ static unsigned level(void *arg)
 {
     const struct sr_backups *backups = arg;
     Strongroom__ClusterRecord *membership = NULL;
-    if (sr_store_cluster(backups->store, &membership, NULL) != SR_OK) {
+    if (sr_store_membership(backups->store, &membership, NULL) != SR_OK) {
         return 0;
     }
     unsigned found = sr_cluster_level(membership);

@@ -46,7 +46,7 @@ static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr
 static bool is_alone(struct sr_store *store)
 {
     Strongroom__ClusterRecord *record = NULL;
-    bool is = sr_store_cluster(store, &record, NULL) == SR_OK && record->n_members == 1;
+    bool is = sr_store_membership(store, &record, NULL) == SR_OK && record->n_members == 1;
     strongroom__cluster_record__free_unpacked(record, NULL);
     return is;
 }
@@ -85,5 +85,5 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
         (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
     }
     sr_buf_close(&mark);
-    sr_audit_record_free(record);
+    sr_audit_state_free(record);
 }

@@ -308,7 +308,7 @@ bool sr_controller_tick(struct sr_controller *controller)
     struct sr_err err = {0};
     uint64_t now_ms = env->now_ms(env->arg);
     bool leads = env->leads(env->arg);
-    if (sr_store_cluster(controller->options.store, &record, &err) != SR_OK) {
+    if (sr_store_membership(controller->options.store, &record, &err) != SR_OK) {
         sr_log(SR_LOG_ERROR, "steward", "no cluster record", "reason=\"%s\"", err.text);
         return false;
     }

@@ -177,7 +177,7 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     struct sr_err err = {0};
     Strongroom__ClusterRecord *record = NULL;
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
-    if (sr_store_cluster(server->store, &record, &err) == SR_OK) {
+    if (sr_store_membership(server->store, &record, &err) == SR_OK) {
         for (size_t i = 0; i < record->n_members; i++) {
             record->members[i]->token_hash.len = 0; /* its memory stays the record's */
         }
@@ -225,7 +225,7 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
     struct sr_err err = {0};
     Strongroom__ClusterRecord *record = NULL;
     const char *name = request->message->name;
-    if (sr_store_cluster(request->server->store, &record, &err) != SR_OK) {
+    if (sr_store_membership(request->server->store, &record, &err) != SR_OK) {
         reject_request(request->server, request->bulk, name, true, err.text);
         return SR_API_STORE_FAILED;
     }

@@ -43,7 +43,7 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
                                         .feature_level = sr_controller_feature_level(controller)};
     sr_controller_counts(controller, &ret->controller);
     ret->quarantined = (sr_store_alarms(store) & SR_ALARM_CORRUPT_HERE) != 0;
-    if (sr_store_cluster(store, &record, &err) != SR_OK) {
+    if (sr_store_membership(store, &record, &err) != SR_OK) {
         return;
     }
     ret->epoch = record->epoch;

@@ -190,7 +190,7 @@ void sr_consensus_wake(void *arg)
 void sr_consensus_applied(void *arg)
 {
     struct sr_consensus *consensus = arg;
-    uint64_t epoch = sr_store_cluster_epoch(consensus->options.store);
+    uint64_t epoch = sr_store_membership_epoch(consensus->options.store);
     atomic_store(&consensus->applied, sr_store_applied_index(consensus->options.store));
     if (atomic_load(&consensus->reads_waiting) > 0 || atomic_load(&consensus->is_backed_up) ||
         epoch != consensus->applied_epoch) {

@@ -230,7 +230,7 @@ void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t membe
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err;
     if (consensus->record.epoch == 0 || consensus->peers == NULL ||
-        sr_store_cluster(consensus->options.store, &record, &err) != SR_OK) {
+        sr_store_membership(consensus->options.store, &record, &err) != SR_OK) {
         return;
     }
     Strongroom__Members message = STRONGROOM__MEMBERS__INIT;
@@ -333,9 +333,9 @@ void sr_consensus_record_denied(struct sr_consensus *consensus, uint64_t member,
 void sr_consensus_record_sync(struct sr_consensus *consensus)
 {
     struct sr_err err = {0};
-    if (sr_store_cluster_epoch(consensus->options.store) != consensus->record.epoch) {
+    if (sr_store_membership_epoch(consensus->options.store) != consensus->record.epoch) {
         Strongroom__ClusterRecord *record = NULL;
-        if (sr_store_cluster(consensus->options.store, &record, &err) != SR_OK) {
+        if (sr_store_membership(consensus->options.store, &record, &err) != SR_OK) {
             sr_consensus_fail(consensus, &err);
             return;
         }

@@ -96,7 +96,7 @@ static size_t probe_members(struct probed *probed, const struct sr_survivor *sur
 {
     Strongroom__ClusterRecord *record = NULL;
     size_t signs = 0;
-    if (sr_store_cluster(survivor->store, &record, NULL) != SR_OK) {
+    if (sr_store_membership(survivor->store, &record, NULL) != SR_OK) {
         return 0;
     }
     for (size_t i = 0; i < record->n_members; i++) {

@@ -30,7 +30,7 @@ static int make_state(const struct sr_create *create, const struct sr_survivor *
     struct sr_snapshot_new_cluster new_cluster = {
         .from_cluster_id = survivor->cluster_id,
         .configuration = {create->configuration.data, create->configuration.size},
-        .record = {create->record.data, create->record.size}};
+        .membership = {create->record.data, create->record.size}};
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_writer *writer = NULL;
     int status = sr_snapshot_reader_open(survivor->store, &reader, err);
@@ -51,7 +51,7 @@ int sr_recover_make(struct sr_config *config, struct sr_survivor *survivor,
     Strongroom__ClusterRecord *before = NULL;
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_store_point point = {0};
-    int status = sr_store_cluster(survivor->store, &before, err);
+    int status = sr_store_membership(survivor->store, &before, err);
     if (status == SR_OK) {
         status = sr_create_begin(&create, config, dest, before, err);
     }

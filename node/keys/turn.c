@@ -67,7 +67,7 @@ static int check_spare(struct sr_rotation *rotation, const Strongroom__ClusterRe
 static int read_record(struct sr_rotation *rotation, Strongroom__ClusterRecord **ret,
                        struct sr_err *err)
 {
-    int status = sr_store_cluster(rotation->options.store, ret, err);
+    int status = sr_store_membership(rotation->options.store, ret, err);
     if (status == SR_OK && (*ret)->epoch != rotation->turn_epoch) {
         rotation->turn_epoch = (*ret)->epoch;
         rotation->turn_since_ms = sr_rotation_now_ms();

@@ -41,8 +41,8 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
         state->term != wanted->term || state->revision != wanted->revision) {
         return not_the_same(err);
     }
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        if (sr_part_rows[id].stays && header.parts[id].packed.size > 0) {
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        if (sr_system_record_types[id].is_cluster_local && header.system_records[id].packed.size > 0) {
             return sr_err_set(err, SR_CORRUPT, "it carries what may not leave the cluster");
         }
     }

@@ -54,7 +54,7 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
     staged->new_cluster = (struct sr_snapshot_new_cluster){
         .from_cluster_id = options->from_cluster_id,
         .configuration = {staged->configuration.data, staged->configuration.size},
-        .record = {staged->record.data, staged->record.size}};
+        .membership = {staged->record.data, staged->record.size}};
     staged->hash = sr_statehash_new();
     staged->sum = EVP_MD_CTX_new();
     sr_check(staged->sum != NULL && EVP_DigestInit_ex2(staged->sum, EVP_sha256(), NULL) == 1);
@@ -292,7 +292,7 @@ static void make_final(const struct sr_staged *staged, struct sr_snapshot_header
     *ret = staged->writer->point;
     ret->state = staged->state;
     if (staged->audit_record.size > 0) {
-        ret->parts[SR_PART_AUDIT].packed =
+        ret->system_records[SR_SYSTEM_AUDIT].packed =
             (struct sr_bytes){staged->audit_record.data, staged->audit_record.size};
     }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;

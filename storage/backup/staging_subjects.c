@@ -42,11 +42,11 @@ static int take_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err *e
     uint8_t random[SR_KEY_BYTES];
     int status = record.size == 0
                      ? SR_OK
-                     : sr_part_import(store, SR_PART_ERASURE, record, (struct sr_bytes){0}, err);
-    if (status != SR_OK || store->parts[SR_PART_ERASURE] == NULL) {
+                     : sr_system_record_import(store, SR_SYSTEM_ERASURE, record, (struct sr_bytes){0}, err);
+    if (status != SR_OK || store->system_records[SR_SYSTEM_ERASURE] == NULL) {
         return status;
     }
-    sr_subject_patterns_take(&sweep->patterns, store->parts[SR_PART_ERASURE]);
+    sr_subject_patterns_take(&sweep->patterns, store->system_records[SR_SYSTEM_ERASURE]);
     sr_random_bytes(random, sizeof(random));
     status = sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
                                 record.size > 0 ? sr_read_bytes(&reader, sr_reader_left(&reader))
@@ -202,7 +202,7 @@ int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err)
     struct sr_store *store = staged->writer->store;
     struct sweep sweep = {.staged = staged, .store = store};
     int status = take_keys(&sweep, staged->options.subject_keys, err);
-    if (status != SR_OK || (store->parts[SR_PART_ERASURE] == NULL && !staged->has_encrypted)) {
+    if (status != SR_OK || (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted)) {
         return status;
     }
     status = sr_pin_begin(store, &staged->pin, err);
@@ -213,7 +213,7 @@ int sr_staged_take_subjects(struct sr_staged *staged, struct sr_err *err)
     if (status == SR_OK) {
         status = sweep_versions(&sweep, err);
     }
-    if (status == SR_OK && store->parts[SR_PART_ERASURE] != NULL) {
+    if (status == SR_OK && store->system_records[SR_SYSTEM_ERASURE] != NULL) {
         status = begin_epoch(&sweep, err);
     }
     sr_buf_wipe(&sweep.plain);

@@ -27,7 +27,7 @@ struct export
     struct sr_snapshot_header header; /* its parts are gone once the next chunk is read */
     EVP_MD_CTX *digest;
     struct sr_subject_cipher *cipher;
-    struct sr_part *erasure; /* one version for both passes; may be NULL */
+    struct sr_system_record *erasure; /* one version for both passes; may be NULL */
     struct sr_buf plain;
     struct sr_buf value;  /* of the pair that is being written */
     struct sr_buf leases; /* struct sr_lease of each: the snapshot has them before the keys */
@@ -137,7 +137,7 @@ static int write_before_keys(struct export *export, struct sr_err *err)
 {
     int status = end_bucket(export, "alarm", err);
     if (status == SR_OK) {
-        status = etcd_users_write(export->writer, export->header.parts[SR_PART_USERS].packed, err);
+        status = etcd_users_write(export->writer, export->header.system_records[SR_SYSTEM_USERS].packed, err);
     }
     return status == SR_OK ? end_bucket(export, "cluster", err) : status;
 }
@@ -261,7 +261,7 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     struct export export = {.sink = sink, .stopping = stopping, .digest = EVP_MD_CTX_new()};
     sr_check(export.digest != NULL);
     export.cipher = sr_subject_cipher_new(sr_store_subjects(store));
-    export.erasure = sr_part_published(store, SR_PART_ERASURE);
+    export.erasure = sr_system_record_published(store, SR_SYSTEM_ERASURE);
     int status = EVP_DigestInit_ex(export.digest, EVP_sha256(), NULL) == 1
                      ? sr_snapshot_reader_open_backup(store, 0, &export.reader, err)
                      : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
@@ -273,7 +273,7 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     sr_buf_wipe(&export.value);
     sr_buf_wipe(&export.plain);
     sr_subject_cipher_free(export.cipher);
-    sr_part_unref(export.erasure);
+    sr_system_record_unref(export.erasure);
     sr_buf_close(&export.leases);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "export to etcd");
 }

@@ -228,7 +228,7 @@ static int stage_header(struct importing *importing, struct sr_err *err)
                                                   .revision = importing->revision,
                                                   .compact_revision = -1,
                                                   .leases_granted = leases}};
-    header.parts[SR_PART_USERS].packed =
+    header.system_records[SR_SYSTEM_USERS].packed =
         (struct sr_bytes){importing->users.data, importing->users.size};
     sr_snapshot_header_pack(&header, &importing->chunk);
     return stage_chunk(importing, err);

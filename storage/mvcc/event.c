@@ -99,11 +99,11 @@ static int join_pieces(struct sr_event_reader *reader, MDB_val key, MDB_val data
 static int read_name(struct sr_event_reader *reader, struct sr_event *ret, struct sr_err *err)
 {
     MDB_val stored = {reader->record.size, reader->record.data};
-    int status = sr_record_split(&stored, ret->version.mod_revision, &reader->parts, err);
+    int status = sr_record_split(&stored, ret->version.mod_revision, &reader->fields, err);
 
     if (status == SR_OK) {
-        status = sr_name_decrypt(reader->decryptor->lmdb->codec, reader->parts.links,
-                               reader->parts.encrypted_name, &reader->key, err);
+        status = sr_name_decrypt(reader->decryptor->lmdb->codec, reader->fields.links,
+                               reader->fields.encrypted_name, &reader->key, err);
         ret->key = (struct sr_bytes){reader->key.data, reader->key.size};
     }
     return status;
@@ -136,7 +136,7 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
 int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err)
 {
     sr_buf_clear(&reader->plain);
-    return sr_record_decrypt(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->parts,
+    return sr_record_decrypt(reader->decryptor, mdb_cursor_txn(reader->cursor), &reader->fields,
                           &event->version, &reader->plain, err);
 }
 

@@ -18,7 +18,7 @@ struct sr_event_reader {
     MDB_cursor *cursor;     /* on the log table, in one read transaction */
     uintptr_t checked_page; /* its address, in pages */
     struct sr_buf record;   /* of the last event */
-    struct sr_record parts; /* of that */
+    struct sr_record fields; /* of that */
     struct sr_buf key;      /* its key */
     struct sr_buf plain;    /* its value */
 };

@@ -123,7 +123,7 @@ static int fill(struct flush *flush, struct sr_err *err)
                                            &flush->subject_file, err);
         }
         if (status == SR_OK) {
-            status = sr_parts_write(store, flush->txn, flush->memtable->parts, err);
+            status = sr_system_records_write(store, flush->txn, flush->memtable->system_records, err);
         }
     }
     if (status == SR_OK) {
@@ -214,9 +214,9 @@ static void finish_flush(struct flush *flush)
     memtable->remembered = NULL;
     sr_lease_changes_free(memtable->leases);
     memtable->leases = NULL;
-    sr_parts_drop(store->parts_durable);
-    memcpy(store->parts_durable, memtable->parts, sizeof(memtable->parts));
-    memset(memtable->parts, 0, sizeof(memtable->parts));
+    sr_system_records_unref(store->durable_records);
+    memcpy(store->durable_records, memtable->system_records, sizeof(memtable->system_records));
+    memset(memtable->system_records, 0, sizeof(memtable->system_records));
     sr_memtable_unref(memtable);
 }
 

@@ -6,7 +6,7 @@
 
 #include "storage/mvcc/store_internal.h"
 
-const struct sr_hidden_subject *sr_hidden_find(const struct sr_part *erasure, struct sr_bytes key)
+const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure, struct sr_bytes key)
 {
     const struct sr_hidden *hidden = erasure == NULL ? NULL : erasure->hidden;
     for (size_t low = 0, high = hidden == NULL ? 0 : hidden->count; low < high;) {
@@ -23,9 +23,9 @@ const struct sr_hidden_subject *sr_hidden_find(const struct sr_part *erasure, st
     return NULL;
 }
 
-static const struct sr_part *erasure_of(const struct sr_view *view)
+static const struct sr_system_record *erasure_of(const struct sr_view *view)
 {
-    return view == view->store->writer ? view->store->parts[SR_PART_ERASURE] : view->erasure;
+    return view == view->store->writer ? view->store->system_records[SR_SYSTEM_ERASURE] : view->erasure;
 }
 
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key)
@@ -35,6 +35,6 @@ const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct
 
 uint32_t sr_view_hidden_epoch(const struct sr_view *view)
 {
-    const struct sr_part *erasure = erasure_of(view);
+    const struct sr_system_record *erasure = erasure_of(view);
     return erasure == NULL || erasure->hidden == NULL ? 0 : erasure->hidden->epoch;
 }

@@ -23,8 +23,8 @@ struct sr_hidden {
     struct sr_hidden_subject list[]; /* sorted; no prefix begins with another */
 };
 
-/* The hidden subject of @key, or NULL. @erasure is a version of SR_PART_ERASURE, or NULL. */
-const struct sr_hidden_subject *sr_hidden_find(const struct sr_part *erasure, struct sr_bytes key);
+/* The hidden subject of @key, or NULL. @erasure is a version of SR_SYSTEM_ERASURE, or NULL. */
+const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *erasure, struct sr_bytes key);
 /* The same for the state that @view shows. Valid while the view is open and the record unchanged.
  */
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key);

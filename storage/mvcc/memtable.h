@@ -70,7 +70,7 @@ struct sr_memtable {
     size_t audit_bytes; /* counted likewise */
 
     struct sr_state state;           /* set by the freeze */
-    struct sr_part *parts[SR_PARTS]; /* likewise: references */
+    struct sr_system_record *system_records[SR_SYSTEM_RECORDS]; /* likewise: references */
 };
 
 /* One version. Once readers can reach it, only log_next changes, and only once. */

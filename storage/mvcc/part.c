@@ -15,51 +15,51 @@
 
 /* ---- One version ---- */
 
-struct sr_part *sr_part_new(struct sr_bytes packed, struct sr_part_secret *secret)
+struct sr_system_record *sr_system_record_new(struct sr_bytes packed, struct sr_system_record_secret *secret)
 {
-    struct sr_part *part = sr_zalloc(sizeof(*part) + packed.size);
-    atomic_init(&part->references, 1);
-    part->secret = secret;
-    part->size = packed.size;
-    memcpy(part->packed, packed.data, packed.size);
-    return part;
+    struct sr_system_record *record = sr_zalloc(sizeof(*record) + packed.size);
+    atomic_init(&record->references, 1);
+    record->secret = secret;
+    record->size = packed.size;
+    memcpy(record->packed, packed.data, packed.size);
+    return record;
 }
 
-struct sr_part *sr_part_ref(struct sr_part *part)
+struct sr_system_record *sr_system_record_ref(struct sr_system_record *record)
 {
-    if (part != NULL) {
-        size_t before = atomic_fetch_add_explicit(&part->references, 1, memory_order_relaxed);
+    if (record != NULL) {
+        size_t before = atomic_fetch_add_explicit(&record->references, 1, memory_order_relaxed);
         sr_check(before > 0);
     }
-    return part;
+    return record;
 }
 
-void sr_part_unref(struct sr_part *part)
+void sr_system_record_unref(struct sr_system_record *record)
 {
-    if (part != NULL &&
-        atomic_fetch_sub_explicit(&part->references, 1, memory_order_acq_rel) == 1) {
-        sr_part_secret_unref(part->secret);
-        sr_free(part->hidden);
-        sr_free(part);
+    if (record != NULL &&
+        atomic_fetch_sub_explicit(&record->references, 1, memory_order_acq_rel) == 1) {
+        sr_system_record_secret_unref(record->secret);
+        sr_free(record->hidden);
+        sr_free(record);
     }
 }
 
-struct sr_part_secret *sr_part_secret_new(struct sr_bytes secret)
+struct sr_system_record_secret *sr_system_record_secret_new(struct sr_bytes secret)
 {
-    struct sr_part_secret *shared = sr_secret_alloc(sizeof(*shared) + secret.size);
+    struct sr_system_record_secret *shared = sr_secret_alloc(sizeof(*shared) + secret.size);
     atomic_init(&shared->references, 1);
     shared->size = secret.size;
     memcpy(shared->bytes, secret.data, secret.size);
     return shared;
 }
 
-struct sr_part_secret *sr_part_secret_ref(struct sr_part_secret *secret)
+struct sr_system_record_secret *sr_system_record_secret_ref(struct sr_system_record_secret *secret)
 {
     atomic_fetch_add_explicit(&secret->references, 1, memory_order_relaxed);
     return secret;
 }
 
-void sr_part_secret_unref(struct sr_part_secret *secret)
+void sr_system_record_secret_unref(struct sr_system_record_secret *secret)
 {
     if (secret != NULL &&
         atomic_fetch_sub_explicit(&secret->references, 1, memory_order_acq_rel) == 1) {
@@ -88,87 +88,87 @@ static int read_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
     return status;
 }
 
-int sr_part_read(const struct sr_part_row *row, struct sr_decryptor *decryptor, MDB_txn *txn,
+int sr_system_record_read(const struct sr_system_record_type *type, struct sr_decryptor *decryptor, MDB_txn *txn,
                  struct sr_buf *ret_packed, struct sr_buf *ret_secret, struct sr_err *err)
 {
-    int status = read_decrypted(decryptor, txn, row->name, ret_packed, err);
-    if (status == SR_OK && row->secret_name != NULL) {
-        status = read_decrypted(decryptor, txn, row->secret_name, ret_secret, err);
+    int status = read_decrypted(decryptor, txn, type->name, ret_packed, err);
+    if (status == SR_OK && type->secret_name != NULL) {
+        status = read_decrypted(decryptor, txn, type->secret_name, ret_secret, err);
     }
     return status;
 }
 
 /* Make a version from bytes that come from outside, and check it. */
-static int part_open(const struct sr_store *store, enum sr_part_id id, struct sr_bytes packed,
-                     struct sr_bytes secret, struct sr_part **ret, struct sr_err *err)
+static int decode_record(const struct sr_store *store, enum sr_system_record_id id, struct sr_bytes packed,
+                     struct sr_bytes secret, struct sr_system_record **ret, struct sr_err *err)
 {
-    const struct sr_part_row *row = &store->part_rows[id];
-    if (secret.size != row->secret_bytes) {
-        return sr_err_set(err, SR_CORRUPT, "%s: a secret of %zu bytes", row->name, secret.size);
+    const struct sr_system_record_type *type = &store->record_types[id];
+    if (secret.size != type->secret_bytes) {
+        return sr_err_set(err, SR_CORRUPT, "%s: a secret of %zu bytes", type->name, secret.size);
     }
-    struct sr_part *part =
-        sr_part_new(packed, secret.size == 0 ? NULL : sr_part_secret_new(secret));
-    int status = row->check(store, part, err);
+    struct sr_system_record *record =
+        sr_system_record_new(packed, secret.size == 0 ? NULL : sr_system_record_secret_new(secret));
+    int status = type->check(store, record, err);
     if (status != SR_OK) {
-        sr_part_unref(part);
+        sr_system_record_unref(record);
         return status;
     }
-    *ret = part;
+    *ret = record;
     return SR_OK;
 }
 
-static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_part_id id, struct sr_err *err)
+static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_id id, struct sr_err *err)
 {
-    const struct sr_part_row *row = &store->part_rows[id];
+    const struct sr_system_record_type *type = &store->record_types[id];
     struct sr_buf packed = {0};
     struct sr_buf secret = {0};
-    struct sr_part *part = NULL;
-    int status = sr_part_read(row, &store->decryptor, txn, &packed, &secret, err);
+    struct sr_system_record *record = NULL;
+    int status = sr_system_record_read(type, &store->decryptor, txn, &packed, &secret, err);
     if (status == SR_OK && packed.size > 0) {
-        status = part_open(store, id, (struct sr_bytes){packed.data, packed.size},
-                           (struct sr_bytes){secret.data, secret.size}, &part, err);
+        status = decode_record(store, id, (struct sr_bytes){packed.data, packed.size},
+                           (struct sr_bytes){secret.data, secret.size}, &record, err);
     }
     sr_buf_close(&packed);
     sr_buf_wipe(&secret);
-    if (status != SR_OK || part == NULL) {
+    if (status != SR_OK || record == NULL) {
         return status;
     }
-    store->parts[id] = part;
-    store->parts_durable[id] = sr_part_ref(part);
-    if (row->loaded != NULL) {
-        row->loaded(store, part);
+    store->system_records[id] = record;
+    store->durable_records[id] = sr_system_record_ref(record);
+    if (type->loaded != NULL) {
+        type->loaded(store, record);
     }
     return SR_OK;
 }
 
-int sr_parts_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+int sr_system_records_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
     int status = SR_OK;
-    for (unsigned id = 0; status == SR_OK && id < SR_PARTS; id++) {
-        status = load_one(store, txn, (enum sr_part_id)id, err);
+    for (unsigned id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+        status = load_one(store, txn, (enum sr_system_record_id)id, err);
     }
-    sr_parts_publish(store);
+    sr_system_records_publish(store);
     return status;
 }
 
-int sr_parts_write(struct sr_store *store, MDB_txn *txn, struct sr_part *const parts[SR_PARTS],
+int sr_system_records_write(struct sr_store *store, MDB_txn *txn, struct sr_system_record *const records[SR_SYSTEM_RECORDS],
                    struct sr_err *err)
 {
     int status = SR_OK;
-    for (size_t id = 0; status == SR_OK && id < SR_PARTS; id++) {
-        const struct sr_part_row *row = &store->part_rows[id];
-        const struct sr_part *part = parts[id];
-        const struct sr_part *durable = store->parts_durable[id];
-        if (part == NULL || part == durable) {
+    for (size_t id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+        const struct sr_system_record_type *type = &store->record_types[id];
+        const struct sr_system_record *record = records[id];
+        const struct sr_system_record *durable = store->durable_records[id];
+        if (record == NULL || record == durable) {
             continue;
         }
-        status = sr_meta_put_encrypted(&store->lmdb, txn, row->name,
-                                    (struct sr_bytes){part->packed, part->size}, err);
-        if (status == SR_OK && part->secret != NULL &&
-            (durable == NULL || durable->secret != part->secret)) {
+        status = sr_meta_put_encrypted(&store->lmdb, txn, type->name,
+                                    (struct sr_bytes){record->packed, record->size}, err);
+        if (status == SR_OK && record->secret != NULL &&
+            (durable == NULL || durable->secret != record->secret)) {
             status =
-                sr_meta_put_encrypted(&store->lmdb, txn, row->secret_name,
-                                   (struct sr_bytes){part->secret->bytes, part->secret->size}, err);
+                sr_meta_put_encrypted(&store->lmdb, txn, type->secret_name,
+                                   (struct sr_bytes){record->secret->bytes, record->secret->size}, err);
         }
     }
     return status;
@@ -176,72 +176,72 @@ int sr_parts_write(struct sr_store *store, MDB_txn *txn, struct sr_part *const p
 
 /* ---- In the making, and published ---- */
 
-static void replace(struct sr_part **place, struct sr_part *part)
+static void replace(struct sr_system_record **slot, struct sr_system_record *record)
 {
-    sr_part_unref(*place);
-    *place = part;
+    sr_system_record_unref(*slot);
+    *slot = record;
 }
 
-int sr_part_import(struct sr_store *store, enum sr_part_id id, struct sr_bytes packed,
+int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id, struct sr_bytes packed,
                    struct sr_bytes secret, struct sr_err *err)
 {
-    sr_check(id < SR_PARTS);
-    struct sr_part *part = NULL;
-    int status = packed.size == 0 ? SR_OK : part_open(store, id, packed, secret, &part, err);
+    sr_check(id < SR_SYSTEM_RECORDS);
+    struct sr_system_record *record = NULL;
+    int status = packed.size == 0 ? SR_OK : decode_record(store, id, packed, secret, &record, err);
     if (status == SR_OK) {
-        replace(&store->parts[id], part);
+        replace(&store->system_records[id], record);
     }
     return status;
 }
 
-int sr_part_install(struct sr_store *store, struct sr_statehash *hash, enum sr_part_id id,
-                    struct sr_part *next, struct sr_err *err)
+int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash, enum sr_system_record_id id,
+                    struct sr_system_record *next, struct sr_err *err)
 {
-    sr_check(id < SR_PARTS);
-    const struct sr_part *before = store->parts[id];
+    sr_check(id < SR_SYSTEM_RECORDS);
+    const struct sr_system_record *before = store->system_records[id];
     sr_check(next->epoch > (before == NULL ? 0 : before->epoch)); /* shows readers the change */
-    sr_check((next->secret != NULL) == (store->part_rows[id].secret_name != NULL));
-    replace(&store->parts[id], next);
+    sr_check((next->secret != NULL) == (store->record_types[id].secret_name != NULL));
+    replace(&store->system_records[id], next);
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
-    sr_statehash_part(hash, store->part_rows[id].event,
+    sr_statehash_system_record(hash, store->record_types[id].event,
                       (struct sr_bytes){next->packed, next->size});
     return sr_statehash_end(hash, store->apply.hash, err);
 }
 
-void sr_parts_publish(struct sr_store *store)
+void sr_system_records_publish(struct sr_store *store)
 {
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        struct sr_part *part = store->parts[id];
-        if (part == store->parts_published[id]) {
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        struct sr_system_record *record = store->system_records[id];
+        if (record == store->published_records[id]) {
             continue;
         }
-        replace(&store->parts_published[id], sr_part_ref(part));
-        atomic_store(&store->part_epochs[id], part->epoch);
-        if (store->part_rows[id].published != NULL) {
-            store->part_rows[id].published(store, part);
+        replace(&store->published_records[id], sr_system_record_ref(record));
+        atomic_store(&store->record_epochs[id], record->epoch);
+        if (store->record_types[id].published != NULL) {
+            store->record_types[id].published(store, record);
         }
     }
 }
 
-struct sr_part *sr_part_published(struct sr_store *store, enum sr_part_id id)
+struct sr_system_record *sr_system_record_published(struct sr_store *store, enum sr_system_record_id id)
 {
-    sr_check(id < SR_PARTS);
+    sr_check(id < SR_SYSTEM_RECORDS);
     pthread_mutex_lock(&store->mutex);
-    struct sr_part *part = sr_part_ref(store->parts_published[id]);
+    struct sr_system_record *record = sr_system_record_ref(store->published_records[id]);
     pthread_mutex_unlock(&store->mutex);
-    return part;
+    return record;
 }
 
-void sr_parts_ref(struct sr_part *const from[SR_PARTS], struct sr_part *ret[SR_PARTS])
+void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS], struct sr_system_record *ret[SR_SYSTEM_RECORDS])
 {
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        ret[id] = sr_part_ref(from[id]);
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        ret[id] = sr_system_record_ref(from[id]);
     }
 }
 
-void sr_parts_drop(struct sr_part *parts[SR_PARTS])
+void sr_system_records_unref(struct sr_system_record *records[SR_SYSTEM_RECORDS])
 {
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        replace(&parts[id], NULL);
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        replace(&records[id], NULL);
     }
 }

@@ -138,7 +138,7 @@ static int read_events(struct slice *slice, int64_t *ret_last, struct sr_err *er
                                     weight_of(slice, &event.version, slice->after.revision);
             *ret_last = revision;
             if (revision <= slice->indexed) {
-                status = sr_links_verify(slice->lmdb, slice->pages.txn, reader.parts.links, err);
+                status = sr_links_verify(slice->lmdb, slice->pages.txn, reader.fields.links, err);
             }
         } else if (status == SR_OK || status == SR_NOT_FOUND) {
             status = sr_err_set(err, SR_CORRUPT, "log: revision %lld is not where it belongs",

@@ -80,7 +80,7 @@ void sr_statehash_compaction(struct sr_statehash *hash, int64_t compact_revision
     update(hash, event, sizeof(event));
 }
 
-void sr_statehash_part(struct sr_statehash *hash, uint8_t event, struct sr_bytes record)
+void sr_statehash_system_record(struct sr_statehash *hash, uint8_t event, struct sr_bytes record)
 {
     uint8_t head[1 + 4];
     head[0] = event;

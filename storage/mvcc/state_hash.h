@@ -29,7 +29,7 @@ void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct s
 void sr_statehash_compaction(struct sr_statehash *hash, int64_t compact_revision);
 /* Add a change of a part. @event is from the part's row (storage/mvcc/part.h), @record is the new
  * packed record. */
-void sr_statehash_part(struct sr_statehash *hash, uint8_t event, struct sr_bytes record);
+void sr_statehash_system_record(struct sr_statehash *hash, uint8_t event, struct sr_bytes record);
 /* Add that @lease was granted, or has @revoked. */
 void sr_statehash_lease(struct sr_statehash *hash, const struct sr_lease *lease, bool revoked);
 /* SR_CRYPTO. */

@@ -33,7 +33,7 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
     store->apply.applied_index = index;
     pthread_mutex_lock(&store->mutex);
     store->published = store->apply;
-    sr_parts_publish(store);
+    sr_system_records_publish(store);
     sr_gauge_set(&store->metrics.memtable_entries,
                  (int64_t)(entries_of(store->active) + entries_of(store->frozen)));
     sr_gauge_set(&store->metrics.memtable_bytes,
@@ -105,7 +105,7 @@ bool sr_store_freeze(struct sr_store *store, bool force)
         return false;
     }
     active->state = store->apply;
-    sr_parts_ref(store->parts, active->parts);
+    sr_system_records_ref(store->system_records, active->system_records);
     store->frozen_index = store->apply.applied_index;
     fresh = sr_memtable_new(store->hash_key);
     fresh->after = store->apply.revision;

@@ -3,7 +3,7 @@
  * The inside of a store, and which thread may use what:
  *
  *   apply thread   apply, active, writer, parts, requests (the memory of request ids)
- *   flush thread   lmdb.session, compaction, index_buffer, parts_durable
+ *   flush thread   lmdb.session, compaction, index_buffer, durable_records
  *   mutex          published, durable, the pointers to the four memtables, views, failure
  *
  * The apply thread changes `apply` while it works through a batch. At the end of the batch it calls
@@ -50,14 +50,14 @@ struct sr_store {
     struct sr_store *self;           /* lets functions with a const store lock the mutex */
     struct sr_store_options options; /* keyring borrowed; dir is ours */
     char *dir;
-    const struct sr_part_row *part_rows;
+    const struct sr_system_record_type *record_types;
     struct sr_lmdb lmdb;
     uint8_t hash_key[16]; /* of memtables */
 
     /* Apply thread. */
     struct sr_state apply; /* the state after the last command applied */
     struct sr_requests *requests;
-    struct sr_part *parts[SR_PARTS]; /* after the last command applied; NULL: there is none yet */
+    struct sr_system_record *system_records[SR_SYSTEM_RECORDS]; /* after the last command applied; NULL: there is none yet */
     struct sr_applying *applying;    /* NULL before the first entry */
     struct sr_leases *leases;        /* has a mutex of its own */
     struct sr_subjects *subjects;    /* likewise */
@@ -70,7 +70,7 @@ struct sr_store {
     /* Flush thread. */
     struct sr_compaction compaction;
     struct sr_subject_file subject_file;
-    struct sr_part *parts_durable[SR_PARTS]; /* what LMDB has */
+    struct sr_system_record *durable_records[SR_SYSTEM_RECORDS]; /* what LMDB has */
     size_t idx_leaves;                       /* of the index in LMDB, at the last refresh */
     struct sr_decryptor decryptor;
     struct sr_buf incoming; /* progress of a snapshot import, for `meta`; empty: none runs */
@@ -78,7 +78,7 @@ struct sr_store {
     pthread_mutex_t mutex; /* guards what follows; held for a few instructions only */
     struct sr_state published;
     struct sr_state durable;
-    struct sr_part *parts_published[SR_PARTS];
+    struct sr_system_record *published_records[SR_SYSTEM_RECORDS];
     struct sr_store_check check;
     struct sr_memtable *active;
     struct sr_memtable *frozen; /* NULL: nothing to flush */
@@ -94,7 +94,7 @@ struct sr_store {
 
     _Atomic(struct sr_store_notifier *) notifiers;
     atomic_bool failed;
-    _Atomic uint64_t part_epochs[SR_PARTS]; /* of those that are published */
+    _Atomic uint64_t record_epochs[SR_SYSTEM_RECORDS]; /* of those that are published */
     atomic_uint alarms;                     /* SR_ALARM_*, likewise */
     atomic_uint last_searches;              /* of the last batch */
     atomic_bool has_space;
@@ -185,7 +185,7 @@ struct sr_view {
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
-    struct sr_part *erasure; /* a reference, for hidden.h; NULL: no subject was ever hidden */
+    struct sr_system_record *erasure; /* a reference, for hidden.h; NULL: no subject was ever hidden */
     bool shows_hidden;       /* set for a moment by code that must reach hidden records */
     struct sr_buf *response_subjects; /* gets the struct sr_subject of each value in an answer; may be NULL */
     struct sr_err err;

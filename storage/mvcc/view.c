@@ -116,8 +116,8 @@ static void take_tables(struct sr_view *view, bool writer)
         }
     }
     view->state = store->published;
-    struct sr_part *erasure = store->parts_published[SR_PART_ERASURE];
-    view->erasure = erasure != NULL && erasure->hidden != NULL ? sr_part_ref(erasure) : NULL;
+    struct sr_system_record *erasure = store->published_records[SR_SYSTEM_ERASURE];
+    view->erasure = erasure != NULL && erasure->hidden != NULL ? sr_system_record_ref(erasure) : NULL;
     pthread_mutex_unlock(&store->mutex);
     view->visible = view->state.revision;
     if (writer) {
@@ -132,7 +132,7 @@ static void release_tables(struct sr_view *view)
         sr_memtable_unref(view->tables[i]);
         view->tables[i] = NULL;
     }
-    sr_part_unref(view->erasure);
+    sr_system_record_unref(view->erasure);
     view->erasure = NULL;
 }
 

@@ -38,7 +38,7 @@ static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view
     reader->info.audit = (struct sr_audit_span){cursor.at, log->head};
     reader->audit_after = cursor.at.number;
     sr_audit_cursor_close(&cursor);
-    return status == SR_OK ? sr_part_read(&sr_part_rows[SR_PART_AUDIT], &view->decryptor, view->txn,
+    return status == SR_OK ? sr_system_record_read(&sr_system_record_types[SR_SYSTEM_AUDIT], &view->decryptor, view->txn,
                                           &reader->audit_record, NULL, err)
                            : status;
 }
@@ -113,9 +113,9 @@ static void select_markers(struct sr_incremental_reader *reader, const struct sr
  * the stream. */
 static bool has_feature_level(struct sr_store *store, unsigned level)
 {
-    struct sr_part *cluster = sr_part_published(store, SR_PART_CLUSTER);
-    bool supported = cluster == NULL || cluster->facts[SR_CLUSTER_LEVEL] >= level;
-    sr_part_unref(cluster);
+    struct sr_system_record *cluster = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
+    bool supported = cluster == NULL || cluster->cached[SR_CLUSTER_LEVEL] >= level;
+    sr_system_record_unref(cluster);
     return supported;
 }
 

@@ -36,8 +36,8 @@ static uint32_t flags_of(const struct sr_snapshot_header *header)
     flags |= header->state.leases_granted > 0 ? SR_SNAPSHOT_FLAG_LEASES : 0;
     flags |= header->state.audit.head.number > 0 ? SR_SNAPSHOT_FLAG_AUDIT : 0;
     flags |= header->state.subjects.epoch > 0 ? SR_SNAPSHOT_FLAG_SUBJECTS : 0;
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        flags |= header->parts[id].packed.size > 0 ? sr_part_rows[id].snapshot_flag : 0;
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        flags |= header->system_records[id].packed.size > 0 ? sr_system_record_types[id].snapshot_flag : 0;
     }
     return flags;
 }
@@ -46,37 +46,37 @@ static uint32_t known_flags(void)
 {
     uint32_t flags = SR_SNAPSHOT_FLAG_CLOCK | SR_SNAPSHOT_FLAG_LEASES | SR_SNAPSHOT_FLAG_AUDIT |
                      SR_SNAPSHOT_FLAG_SUBJECTS;
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        sr_check((flags & sr_part_rows[id].snapshot_flag) == 0);
-        flags |= sr_part_rows[id].snapshot_flag;
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        sr_check((flags & sr_system_record_types[id].snapshot_flag) == 0);
+        flags |= sr_system_record_types[id].snapshot_flag;
     }
     return flags;
 }
 
-static void pack_parts(const struct sr_snapshot_header *header, struct sr_buf *out)
+static void pack_system_records(const struct sr_snapshot_header *header, struct sr_buf *out)
 {
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        const struct sr_snapshot_part *part = &header->parts[id];
-        if (part->packed.size == 0 && sr_part_rows[id].snapshot_flag != 0) {
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        const struct sr_snapshot_system_record *record = &header->system_records[id];
+        if (record->packed.size == 0 && sr_system_record_types[id].snapshot_flag != 0) {
             continue;
         }
-        sr_check(part->packed.size == 0 || part->secret.size == sr_part_rows[id].secret_bytes);
-        sr_buf_append_u32(out, (uint32_t)part->packed.size);
-        sr_buf_append(out, part->packed.data, part->packed.size);
-        sr_buf_append(out, part->secret.data, part->secret.size);
+        sr_check(record->packed.size == 0 || record->secret.size == sr_system_record_types[id].secret_bytes);
+        sr_buf_append_u32(out, (uint32_t)record->packed.size);
+        sr_buf_append(out, record->packed.data, record->packed.size);
+        sr_buf_append(out, record->secret.data, record->secret.size);
     }
 }
 
-static void read_parts(struct sr_reader *reader, uint32_t flags, struct sr_snapshot_header *ret)
+static void read_system_records(struct sr_reader *reader, uint32_t flags, struct sr_snapshot_header *ret)
 {
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        const struct sr_part_row *row = &sr_part_rows[id];
-        if ((row->snapshot_flag & ~flags) != 0) {
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        const struct sr_system_record_type *type = &sr_system_record_types[id];
+        if ((type->snapshot_flag & ~flags) != 0) {
             continue;
         }
-        ret->parts[id].packed = sr_read_bytes(reader, sr_read_u32(reader));
-        ret->parts[id].secret = sr_read_bytes(reader, row->secret_bytes);
-        if (row->snapshot_flag != 0 && ret->parts[id].packed.size == 0) {
+        ret->system_records[id].packed = sr_read_bytes(reader, sr_read_u32(reader));
+        ret->system_records[id].secret = sr_read_bytes(reader, type->secret_bytes);
+        if (type->snapshot_flag != 0 && ret->system_records[id].packed.size == 0) {
             reader->failed = true;
         }
     }
@@ -103,7 +103,7 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
     sr_buf_append_u64(out, header->request_count);
     sr_buf_append_u16(out, state->configuration_size);
     sr_buf_append(out, state->configuration, state->configuration_size);
-    pack_parts(header, out);
+    pack_system_records(header, out);
     if (state->requests.runs) {
         sr_request_clock_pack(&state->requests, sr_buf_extend(out, SR_REQUEST_CLOCK_BYTES));
     }
@@ -184,7 +184,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
                           (unsigned)state->configuration_size);
     }
     sr_read_copy(&reader, state->configuration, state->configuration_size);
-    read_parts(&reader, features, &header);
+    read_system_records(&reader, features, &header);
     if ((features & SR_SNAPSHOT_FLAG_CLOCK) != 0) {
         sr_read_copy(&reader, clock, sizeof(clock));
         status = sr_request_clock_unpack(clock, &state->requests, err);

@@ -68,10 +68,10 @@ struct sr_snapshot_header {
     uint64_t request_first;
     uint64_t request_count;
     uint64_t lease_count;
-    struct sr_snapshot_part {
+    struct sr_snapshot_system_record {
         struct sr_bytes packed; /* empty: there is none yet; not owned */
         struct sr_bytes secret; /* likewise */
-    } parts[SR_PARTS];
+    } system_records[SR_SYSTEM_RECORDS];
 };
 void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_buf *out);
 /* @chunk is the whole chunk, and ret->parts point into it. SR_CORRUPT, SR_FORMAT. */

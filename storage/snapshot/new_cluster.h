@@ -18,7 +18,7 @@
 struct sr_snapshot_new_cluster {
     uint64_t from_cluster_id;
     struct sr_bytes configuration; /* of the new cluster, as libraft packs it; borrowed */
-    struct sr_bytes record;        /* its packed cluster record; empty: the leader makes it */
+    struct sr_bytes membership;        /* its packed cluster record; empty: the leader makes it */
 };
 
 /* Works as sr_snapshot_writer_open, but the directory must be empty. @new_cluster must outlive the
@@ -36,12 +36,12 @@ static inline void sr_snapshot_new_cluster_header(const struct sr_snapshot_new_c
 
     sr_check(new_cluster->configuration.size <= SR_CONFIGURATION_BYTES_MAX);
     header->cluster_id = cluster_id;
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        if (sr_part_rows[id].stays) {
-            header->parts[id] = (struct sr_snapshot_part){0};
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        if (sr_system_record_types[id].is_cluster_local) {
+            header->system_records[id] = (struct sr_snapshot_system_record){0};
         }
     }
-    header->parts[SR_PART_CLUSTER].packed = new_cluster->record;
+    header->system_records[SR_SYSTEM_MEMBERSHIP].packed = new_cluster->membership;
     state->term = 1; /* the new cluster counts terms from 1, whatever the old one had reached */
     state->configuration_index = state->applied_index;
     state->configuration_size = (uint16_t)new_cluster->configuration.size;

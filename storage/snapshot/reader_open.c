@@ -13,37 +13,37 @@
 #include "storage/state/parts.h"
 
 /* Load the parts of the state at the point, and their secrets. */
-struct parts {
-    struct sr_buf packed[SR_PARTS];
-    struct sr_buf secret[SR_PARTS];
+struct system_records {
+    struct sr_buf packed[SR_SYSTEM_RECORDS];
+    struct sr_buf secret[SR_SYSTEM_RECORDS];
 };
 
-static int read_parts(const struct sr_snapshot_reader *reader, struct sr_view *view,
-                      struct parts *ret, struct sr_err *err)
+static int read_system_records(const struct sr_snapshot_reader *reader, struct sr_view *view,
+                      struct system_records *ret, struct sr_err *err)
 {
     int status = SR_OK;
-    for (size_t id = 0; status == SR_OK && id < SR_PARTS; id++) {
-        const struct sr_part_row *row = &sr_part_rows[id];
-        if (!reader->is_backup || !row->stays) {
-            status = sr_part_read(row, &view->decryptor, view->txn, &ret->packed[id],
+    for (size_t id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+        const struct sr_system_record_type *type = &sr_system_record_types[id];
+        if (!reader->is_backup || !type->is_cluster_local) {
+            status = sr_system_record_read(type, &view->decryptor, view->txn, &ret->packed[id],
                                   &ret->secret[id], err);
         }
     }
     return status;
 }
 
-static void close_parts(struct parts *parts)
+static void close_system_records(struct system_records *system_records)
 {
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        sr_buf_close(&parts->packed[id]);
-        sr_buf_wipe(&parts->secret[id]);
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        sr_buf_close(&system_records->packed[id]);
+        sr_buf_wipe(&system_records->secret[id]);
     }
 }
 
 static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
 {
-    struct parts parts = {0};
-    int status = read_parts(reader, view, &parts, err);
+    struct system_records system_records = {0};
+    int status = read_system_records(reader, view, &system_records, err);
     if (status == SR_OK) {
         status = sr_snapshot_requests_retained(reader->store, view, &reader->state.requests,
                                            &reader->request_first, &reader->request_count, err);
@@ -58,16 +58,16 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
                                             .request_count = reader->request_count,
                                             .lease_count =
                                                 reader->leases.size / sizeof(struct sr_lease)};
-        for (size_t id = 0; id < SR_PARTS; id++) {
-            header.parts[id] =
-                (struct sr_snapshot_part){{parts.packed[id].data, parts.packed[id].size},
-                                          {parts.secret[id].data, parts.secret[id].size}};
+        for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+            header.system_records[id] =
+                (struct sr_snapshot_system_record){{system_records.packed[id].data, system_records.packed[id].size},
+                                          {system_records.secret[id].data, system_records.secret[id].size}};
         }
         sr_snapshot_header_pack(&header, &reader->header);
         status = sr_snapshot_id((struct sr_bytes){reader->header.data, reader->header.size},
                                 reader->info.id, err);
     }
-    close_parts(&parts);
+    close_system_records(&system_records);
     return status;
 }
 

@@ -15,9 +15,9 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
     if (store->apply.applied_index != 0) {
         return SR_OK;
     }
-    for (unsigned id = 0; status == SR_OK && id < SR_PARTS; id++) {
-        status = sr_part_import(store, (enum sr_part_id)id, header->parts[id].packed,
-                                header->parts[id].secret, err);
+    for (unsigned id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+        status = sr_system_record_import(store, (enum sr_system_record_id)id, header->system_records[id].packed,
+                                header->system_records[id].secret, err);
     }
     if (status != SR_OK) {
         return status;

@@ -48,9 +48,9 @@ int sr_snapshot_writer_use_header(struct sr_snapshot_writer *writer, struct sr_b
         return sr_err_set(err, SR_REJECTED, "it is of another cluster");
     }
     if (status == SR_OK) {
-        sr_cluster_part_foresee(writer->store, writer->new_cluster != NULL
-                                                   ? writer->new_cluster->record
-                                                   : writer->point.parts[SR_PART_CLUSTER].packed);
+        sr_membership_select_format(writer->store, writer->new_cluster != NULL
+                                                   ? writer->new_cluster->membership
+                                                   : writer->point.system_records[SR_SYSTEM_MEMBERSHIP].packed);
     }
     return status;
 }

@@ -25,8 +25,8 @@ struct rights {
 };
 
 struct sr_access {
-    struct sr_part *users_part; /* references; NULL: there is none */
-    struct sr_part *sessions_part;
+    struct sr_system_record *users_record; /* references; NULL: there is none */
+    struct sr_system_record *sessions_record;
     struct sr_arena users_arena;
     struct sr_arena sessions_arena;
     const Strongroom__UsersRecord *users;
@@ -41,11 +41,11 @@ struct sr_access {
 
 /* ---- One version ---- */
 
-static void *unpack_part(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
-                         const struct sr_part *part)
+static void *unpack_system_record(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
+                         const struct sr_system_record *system_record)
 {
     struct sr_bytes packed =
-        part == NULL ? sr_bytes_of("") : (struct sr_bytes){part->packed, part->size};
+        system_record == NULL ? sr_bytes_of("") : (struct sr_bytes){system_record->packed, system_record->size};
     sr_arena_close(arena);
     sr_arena_init(arena, SR_APPLY_UNPACK_BYTES_MAX);
     void *record = sr_message_unpack(descriptor, arena, packed.data, packed.size, NULL);
@@ -64,17 +64,17 @@ static void forget_ranges(struct sr_access *access)
     access->range_count = 0;
 }
 
-static void take_users(struct sr_access *access, struct sr_part *part)
+static void take_users(struct sr_access *access, struct sr_system_record *system_record)
 {
     if (access->rights != NULL) {
         forget_ranges(access);
         sr_free(access->rights);
     }
-    sr_part_unref(access->users_part);
-    access->users_part = sr_part_ref(part);
+    sr_system_record_unref(access->users_record);
+    access->users_record = sr_system_record_ref(system_record);
     Strongroom__UsersRecord *record =
-        unpack_part(&access->users_arena, &strongroom__users_record__descriptor, part);
-    record->revision = part == NULL ? 1 : record->revision;
+        unpack_system_record(&access->users_arena, &strongroom__users_record__descriptor, system_record);
+    record->revision = system_record == NULL ? 1 : record->revision;
     access->users = record;
     access->rights = sr_calloc(record->n_users + 1, sizeof(access->rights[0]));
 }
@@ -103,12 +103,12 @@ static void keep_uses(struct sr_user_session *sessions, size_t count,
     }
 }
 
-static void take_sessions(struct sr_access *access, struct sr_part *part)
+static void take_sessions(struct sr_access *access, struct sr_system_record *system_record)
 {
     struct sr_arena before = access->sessions_arena;
     access->sessions_arena = (struct sr_arena){0};
     const Strongroom__SessionsRecord *record =
-        unpack_part(&access->sessions_arena, &strongroom__sessions_record__descriptor, part);
+        unpack_system_record(&access->sessions_arena, &strongroom__sessions_record__descriptor, system_record);
     struct sr_user_session *sessions = sr_calloc(record->n_sessions + 1, sizeof(*sessions));
     struct sr_user_session **by_token =
         sr_calloc(record->n_sessions + 1, sizeof(struct sr_user_session *));
@@ -122,8 +122,8 @@ static void take_sessions(struct sr_access *access, struct sr_part *part)
     sr_free(access->sessions);
     sr_free(access->by_token);
     sr_arena_close(&before);
-    sr_part_unref(access->sessions_part);
-    access->sessions_part = sr_part_ref(part);
+    sr_system_record_unref(access->sessions_record);
+    access->sessions_record = sr_system_record_ref(system_record);
     access->sessions = sessions;
     access->session_count = record->n_sessions;
     access->by_token = by_token;
@@ -150,45 +150,45 @@ void sr_access_free(struct sr_access *access)
     sr_free(access->by_token);
     sr_arena_close(&access->users_arena);
     sr_arena_close(&access->sessions_arena);
-    sr_part_unref(access->users_part);
-    sr_part_unref(access->sessions_part);
+    sr_system_record_unref(access->users_record);
+    sr_system_record_unref(access->sessions_record);
     sr_free(access);
 }
 
-bool sr_access_take(struct sr_access *access, struct sr_part *users, struct sr_part *sessions)
+bool sr_access_take(struct sr_access *access, struct sr_system_record *users, struct sr_system_record *sessions)
 {
-    bool changed = users != access->users_part;
+    bool changed = users != access->users_record;
     if (changed) {
         take_users(access, users);
     }
-    if (sessions != access->sessions_part) {
+    if (sessions != access->sessions_record) {
         take_sessions(access, sessions);
     }
     return changed;
 }
 
-static uint64_t epoch_of(const struct sr_part *part)
+static uint64_t epoch_of(const struct sr_system_record *system_record)
 {
-    return part == NULL ? 0 : part->epoch;
+    return system_record == NULL ? 0 : system_record->epoch;
 }
 
 bool sr_access_catch_up(struct sr_access *access, struct sr_store *store)
 {
-    if (atomic_load(&store->part_epochs[SR_PART_USERS]) == epoch_of(access->users_part) &&
-        atomic_load(&store->part_epochs[SR_PART_SESSIONS]) == epoch_of(access->sessions_part)) {
+    if (atomic_load(&store->record_epochs[SR_SYSTEM_USERS]) == epoch_of(access->users_record) &&
+        atomic_load(&store->record_epochs[SR_SYSTEM_SESSIONS]) == epoch_of(access->sessions_record)) {
         return false;
     }
-    struct sr_part *users = sr_part_published(store, SR_PART_USERS);
-    struct sr_part *sessions = sr_part_published(store, SR_PART_SESSIONS);
+    struct sr_system_record *users = sr_system_record_published(store, SR_SYSTEM_USERS);
+    struct sr_system_record *sessions = sr_system_record_published(store, SR_SYSTEM_SESSIONS);
     bool changed = sr_access_take(access, users, sessions);
-    sr_part_unref(users);
-    sr_part_unref(sessions);
+    sr_system_record_unref(users);
+    sr_system_record_unref(sessions);
     return changed;
 }
 
 /* ---- Who ---- */
 
-const Strongroom__UsersRecord *sr_access_record(const struct sr_access *access)
+const Strongroom__UsersRecord *sr_access_auth_state(const struct sr_access *access)
 {
     return access->users;
 }

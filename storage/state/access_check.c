@@ -135,7 +135,7 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     const Strongroom__Caller *caller = command->user;
     bool logs_in =
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH && is_login(command->auth);
-    if (!sr_access_record(access)->enabled || logs_in) {
+    if (!sr_access_auth_state(access)->enabled || logs_in) {
         return SR_API_NONE;
     }
     if (caller == NULL) {

@@ -81,8 +81,8 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
                          const struct sr_outcome_sink *sink, struct sr_err *err)
 {
     struct sr_applying *applying = store->applying;
-    const struct sr_part *cluster = store->parts[SR_PART_CLUSTER];
-    if (cluster != NULL && cluster->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_TRUST) {
+    const struct sr_system_record *cluster = store->system_records[SR_SYSTEM_MEMBERSHIP];
+    if (cluster != NULL && cluster->cached[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_TRUST) {
         sr_requests_tick(store, command->wall_ms);
     }
     bool wanted = sink != NULL && sink->wanted(sink->arg, command->origin);

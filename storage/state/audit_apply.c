@@ -25,9 +25,9 @@ static struct sr_bytes content_of(const struct sr_buf *buf)
     return (struct sr_bytes){buf->data, buf->size};
 }
 
-static bool has_fact(const struct sr_store *store, unsigned fact)
+static bool has_cached_flag(const struct sr_store *store, unsigned field)
 {
-    return store->parts[SR_PART_AUDIT] != NULL && store->parts[SR_PART_AUDIT]->facts[fact] != 0;
+    return store->system_records[SR_SYSTEM_AUDIT] != NULL && store->system_records[SR_SYSTEM_AUDIT]->cached[field] != 0;
 }
 
 int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
@@ -40,7 +40,7 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err)
         &applying->audit.builder, &store->apply.audit.head, sr_audit_salt_key(store));
     sr_audit_append(store, &block);
     sr_statehash_begin(applying->hash, store->apply.hash, store->apply.revision);
-    sr_statehash_part(applying->hash, EVENT_BLOCK,
+    sr_statehash_system_record(applying->hash, EVENT_BLOCK,
                       (struct sr_bytes){block.end.hash, SR_AUDIT_HASH_BYTES});
     return sr_statehash_end(applying->hash, store->apply.hash, err);
 }
@@ -71,7 +71,7 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
 void sr_audit_before(struct sr_store *store)
 {
     struct sr_auditing *audit = &store->applying->audit;
-    audit->is_on = has_fact(store, SR_AUDIT_ENABLED);
+    audit->is_on = has_cached_flag(store, SR_AUDIT_ENABLED);
     audit->is_silent = false;
     sr_audit_description_clear(&audit->description);
 }
@@ -191,7 +191,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err)
 {
     struct sr_auditing *audit = &store->applying->audit;
-    if ((!audit->is_on && !has_fact(store, SR_AUDIT_ENABLED)) || audit->is_silent ||
+    if ((!audit->is_on && !has_cached_flag(store, SR_AUDIT_ENABLED)) || audit->is_silent ||
         is_routine(command, audit->description.keys.size > 0)) {
         return SR_OK;
     }

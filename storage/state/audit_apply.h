@@ -43,7 +43,7 @@ int sr_audit_end_block(struct sr_store *store, struct sr_err *err);
 /* ---- audit_record.c ---- */
 
 /* For the part's row. */
-int sr_audit_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err);
+int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
 
 /* The record's salt key. It is valid until the record changes. */
 const uint8_t *sr_audit_salt_key(struct sr_store *store);

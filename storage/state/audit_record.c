@@ -29,61 +29,61 @@ static int check_level(const struct sr_store *store, struct sr_err *err)
                             SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
 }
 
-int sr_audit_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
-    Strongroom__V1__AuditRecord *record =
-        strongroom__v1__audit_record__unpack(NULL, part->size, part->packed);
-    bool is_valid = record != NULL && record->epoch > 0 && record->policy != NULL;
+    Strongroom__V1__AuditRecord *state =
+        strongroom__v1__audit_record__unpack(NULL, system_record->size, system_record->packed);
+    bool is_valid = state != NULL && state->epoch > 0 && state->policy != NULL;
     if (is_valid) {
-        part->epoch = record->epoch;
-        part->facts[SR_AUDIT_ENABLED] = record->policy->enabled != 0;
-        part->facts[SR_AUDIT_RESTORED] = record->cluster_id != store->options.cluster_id;
+        system_record->epoch = state->epoch;
+        system_record->cached[SR_AUDIT_ENABLED] = state->policy->enabled != 0;
+        system_record->cached[SR_AUDIT_RESTORED] = state->cluster_id != store->options.cluster_id;
     }
-    sr_audit_record_free(record);
+    sr_audit_state_free(state);
     return is_valid ? check_level(store, err)
                     : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
 }
 
-static Strongroom__V1__AuditRecord *unpack(const struct sr_part *part)
+static Strongroom__V1__AuditRecord *unpack(const struct sr_system_record *system_record)
 {
     static const uint8_t empty_policy[] = {0x12, 0};
-    Strongroom__V1__AuditRecord *record =
-        part != NULL
-            ? strongroom__v1__audit_record__unpack(NULL, part->size, part->packed)
+    Strongroom__V1__AuditRecord *state =
+        system_record != NULL
+            ? strongroom__v1__audit_record__unpack(NULL, system_record->size, system_record->packed)
             : strongroom__v1__audit_record__unpack(NULL, sizeof(empty_policy), empty_policy);
-    sr_check(record != NULL);
-    return record;
+    sr_check(state != NULL);
+    return state;
 }
 
 uint64_t sr_store_audit_epoch(const struct sr_store *store)
 {
-    return atomic_load(&store->part_epochs[SR_PART_AUDIT]);
+    return atomic_load(&store->record_epochs[SR_SYSTEM_AUDIT]);
 }
 
 Strongroom__V1__AuditRecord *sr_store_audit(struct sr_store *store)
 {
-    struct sr_part *part = sr_part_published(store, SR_PART_AUDIT);
-    Strongroom__V1__AuditRecord *record = unpack(part);
-    sr_part_unref(part);
-    return record;
+    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_AUDIT);
+    Strongroom__V1__AuditRecord *state = unpack(system_record);
+    sr_system_record_unref(system_record);
+    return state;
 }
 
-void sr_audit_record_free(Strongroom__V1__AuditRecord *record)
+void sr_audit_state_free(Strongroom__V1__AuditRecord *state)
 {
-    strongroom__v1__audit_record__free_unpacked(record, NULL);
+    strongroom__v1__audit_record__free_unpacked(state, NULL);
 }
 
 const uint8_t *sr_audit_salt_key(struct sr_store *store)
 {
     struct sr_auditing *audit = &store->applying->audit;
-    const struct sr_part *part = store->parts[SR_PART_AUDIT];
-    if (part != NULL && part->epoch != audit->salt_epoch) {
-        Strongroom__V1__AuditRecord *record = unpack(part);
-        if (record->salt_key.len == sizeof(audit->salt_key)) {
-            memcpy(audit->salt_key, record->salt_key.data, sizeof(audit->salt_key));
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
+    if (system_record != NULL && system_record->epoch != audit->salt_epoch) {
+        Strongroom__V1__AuditRecord *state = unpack(system_record);
+        if (state->salt_key.len == sizeof(audit->salt_key)) {
+            memcpy(audit->salt_key, state->salt_key.data, sizeof(audit->salt_key));
         }
-        audit->salt_epoch = part->epoch;
-        sr_audit_record_free(record);
+        audit->salt_epoch = system_record->epoch;
+        sr_audit_state_free(state);
     }
     return audit->salt_key;
 }
@@ -93,25 +93,25 @@ static int install(struct sr_store *store, Strongroom__V1__AuditRecord next, str
     next.epoch++;
     next.cluster_id = store->options.cluster_id;
     uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
-    struct sr_part *part =
-        sr_part_new((struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
+    struct sr_system_record *system_record =
+        sr_system_record_new((struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
     sr_free(packed);
-    sr_check(sr_audit_part_check(store, part, err) == SR_OK);
-    return sr_part_install(store, store->applying->hash, SR_PART_AUDIT, part, err);
+    sr_check(sr_audit_state_check(store, system_record, err) == SR_OK);
+    return sr_system_record_install(store, store->applying->hash, SR_SYSTEM_AUDIT, system_record, err);
 }
 
 int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err)
 {
-    Strongroom__V1__AuditRecord *record = unpack(store->parts[SR_PART_AUDIT]);
-    *ret_cluster_id = record->cluster_id;
-    Strongroom__V1__AuditRecord next = *record;
+    Strongroom__V1__AuditRecord *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
+    *ret_cluster_id = state->cluster_id;
+    Strongroom__V1__AuditRecord next = *state;
     uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
     if (next.salt_key.len == 0) {
         sr_random_bytes(random, sizeof(random));
         next.salt_key = (ProtobufCBinaryData){sizeof(random), random};
     }
     int status = install(store, next, err);
-    sr_audit_record_free(record);
+    sr_audit_state_free(state);
     return status;
 }
 
@@ -139,11 +139,11 @@ bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
 
 void sr_audit_report(struct sr_store *store, const Strongroom__V1__AuditPolicy *wanted)
 {
-    Strongroom__V1__AuditRecord *record = sr_store_audit(store);
+    Strongroom__V1__AuditRecord *state = sr_store_audit(store);
     sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
-    sr_gauge_set(&store->metrics.audit_enabled, record->policy->enabled);
-    sr_gauge_set(&store->metrics.audit_lacking, !sr_audit_policy_includes(record->policy, wanted));
-    sr_audit_record_free(record);
+    sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
+    sr_gauge_set(&store->metrics.audit_lacking, !sr_audit_policy_includes(state->policy, wanted));
+    sr_audit_state_free(state);
 }
 
 /* Add @more to @policy, which has room for all prefixes that it may have. False: too much. */
@@ -198,23 +198,23 @@ static int set_policy(struct sr_store *store, Strongroom__V1__AuditRecord next,
 
 static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNING_BYTES])
 {
-    const struct sr_part *part = store->parts[SR_PART_BACKUPS];
-    Strongroom__OffsiteRecord *record =
-        part == NULL ? NULL : strongroom__offsite_record__unpack(NULL, part->size, part->packed);
-    bool is = record != NULL &&
-              sr_bytes_equal((struct sr_bytes){record->public_key.data, record->public_key.len},
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_CATALOG];
+    Strongroom__OffsiteRecord *state =
+        system_record == NULL ? NULL : strongroom__offsite_record__unpack(NULL, system_record->size, system_record->packed);
+    bool is = state != NULL &&
+              sr_bytes_equal((struct sr_bytes){state->public_key.data, state->public_key.len},
                              (struct sr_bytes){key, SR_SIGNING_BYTES});
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__offsite_record__free_unpacked(state, NULL);
     return is;
 }
 
 static bool is_alone(const struct sr_store *store)
 {
-    const struct sr_part *part = store->parts[SR_PART_CLUSTER];
-    Strongroom__ClusterRecord *record =
-        part == NULL ? NULL : strongroom__cluster_record__unpack(NULL, part->size, part->packed);
-    bool is = record != NULL && record->n_members == 1;
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
+    Strongroom__ClusterRecord *state =
+        system_record == NULL ? NULL : strongroom__cluster_record__unpack(NULL, system_record->size, system_record->packed);
+    bool is = state != NULL && state->n_members == 1;
+    strongroom__cluster_record__free_unpacked(state, NULL);
     return is;
 }
 
@@ -233,19 +233,19 @@ static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link,
 }
 
 /* How many groups of moved entries end at or before the entry @number. */
-static size_t count_moved(const Strongroom__V1__AuditRecord *record, uint64_t number)
+static size_t count_moved(const Strongroom__V1__AuditRecord *state, uint64_t number)
 {
     size_t count = 0;
-    while (count < record->n_moved && record->moved[count]->number <= number) {
+    while (count < state->n_moved && state->moved[count]->number <= number) {
         count++;
     }
     return count;
 }
 
-static bool ends_moved(const Strongroom__V1__AuditRecord *record, const struct sr_audit_link *link)
+static bool ends_moved(const Strongroom__V1__AuditRecord *state, const struct sr_audit_link *link)
 {
-    size_t count = count_moved(record, link->number);
-    const Strongroom__V1__AuditMoved *last = count > 0 ? record->moved[count - 1] : NULL;
+    size_t count = count_moved(state, link->number);
+    const Strongroom__V1__AuditMoved *last = count > 0 ? state->moved[count - 1] : NULL;
     return last != NULL && last->number == link->number &&
            sr_bytes_equal((struct sr_bytes){last->hash.data, last->hash.len},
                           (struct sr_bytes){link->hash, sizeof(link->hash)});
@@ -310,27 +310,27 @@ static int move(struct sr_store *store, Strongroom__V1__AuditRecord next,
 }
 
 /* Prune or move. A mark that is invalid or outdated changes nothing. */
-static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditRecord *record,
+static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditRecord *state,
                       const Strongroom__V1__AuditPrune *wanted, bool is_move, struct sr_err *err)
 {
     struct sr_auditing *audit = &store->applying->audit;
     struct sr_audit_mark mark;
     int status = SR_OK;
-    bool is_valid = record->policy->enabled &&
+    bool is_valid = state->policy->enabled &&
                     sr_audit_mark_open(wanted->mark, &mark, err) == SR_OK &&
                     is_our_key(store, mark.signer);
     if (is_valid && mark.base.number > store->apply.audit.base.number) {
         status = is_on_chain(store, &mark.base, &is_valid, err);
     } else {
-        is_valid = is_valid && !is_move && ends_moved(record, &mark.base);
+        is_valid = is_valid && !is_move && ends_moved(state, &mark.base);
     }
     audit->is_silent = true;
     if (status != SR_OK || !is_valid) {
         return status;
     }
     sr_buf_append(&audit->description.detail, mark.detail, strlen(mark.detail));
-    return is_move ? move(store, *record, wanted, &mark, err)
-                   : prune(store, *record, wanted, &mark, err);
+    return is_move ? move(store, *state, wanted, &mark, err)
+                   : prune(store, *state, wanted, &mark, err);
 }
 
 int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *change,
@@ -340,20 +340,20 @@ int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *c
     if (status != SR_OK || change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE) {
         return status;
     }
-    Strongroom__V1__AuditRecord *record = unpack(store->parts[SR_PART_AUDIT]);
+    Strongroom__V1__AuditRecord *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
     if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
-        status = apply_mark(store, record, change->prune, false, err);
+        status = apply_mark(store, state, change->prune, false, err);
     } else if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
-        status = apply_mark(store, record, change->move, true, err);
+        status = apply_mark(store, state, change->move, true, err);
     } else {
         bool extends = change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
-        Strongroom__V1__AuditRecord next = *record;
+        Strongroom__V1__AuditRecord next = *state;
         if (next.salt_key.len == 0 && change->random.len == SR_AUDIT_SALT_KEY_BYTES) {
             next.salt_key = change->random;
         }
         status = set_policy(store, next, extends ? change->extend : change->adopt, extends,
                             ret_error, err);
     }
-    sr_audit_record_free(record);
+    sr_audit_state_free(state);
     return status;
 }

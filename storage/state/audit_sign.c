@@ -91,7 +91,7 @@ int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, 
         builder.said.expiry_mark = record->expiry_mark;
         status = sign_proof(store, &builder, out, err);
     }
-    sr_audit_record_free(record);
+    sr_audit_state_free(record);
     return sr_audit_fail_if_corrupt(store, status, err);
 }
 
@@ -175,7 +175,7 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
     } else if (status == SR_OK) {
         status = find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, &base, err);
     }
-    sr_audit_record_free(record);
+    sr_audit_state_free(record);
     sr_view_close(view);
     if (status == SR_OK && base.number > 0) {
         status = sr_store_backup_secret(store, &secret, err);

@@ -30,15 +30,15 @@ static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], s
     return status;
 }
 
-static Strongroom__OffsiteRecord *unpack_catalog(const struct sr_part *part)
+static Strongroom__OffsiteRecord *unpack_catalog(const struct sr_system_record *system_record)
 {
-    return strongroom__offsite_record__unpack(NULL, part == NULL ? 0 : part->size,
-                                              part == NULL ? NULL : part->packed);
+    return strongroom__offsite_record__unpack(NULL, system_record == NULL ? 0 : system_record->size,
+                                              system_record == NULL ? NULL : system_record->packed);
 }
 
 /* Check that @secret belongs to @catalog. */
 static int check_secret(const Strongroom__OffsiteRecord *catalog,
-                        const struct sr_part_secret *secret, struct sr_err *err)
+                        const struct sr_system_record_secret *secret, struct sr_err *err)
 {
     uint8_t digest[SR_SHA256_BYTES];
     int status = secret_digest((struct sr_bytes){secret->bytes, secret->size}, digest, err);
@@ -48,19 +48,19 @@ static int check_secret(const Strongroom__OffsiteRecord *catalog,
     return status;
 }
 
-int sr_backup_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
     (void)store;
     Strongroom__OffsiteRecord *catalog = NULL;
-    if (sr_message_check(&strongroom__offsite_record__descriptor, part->packed, part->size, NULL) ==
+    if (sr_message_check(&strongroom__offsite_record__descriptor, system_record->packed, system_record->size, NULL) ==
         SR_OK) {
-        catalog = unpack_catalog(part);
+        catalog = unpack_catalog(system_record);
     }
     int status = catalog != NULL && sr_backup_catalog_is_valid(catalog)
-                     ? check_secret(catalog, part->secret, err)
+                     ? check_secret(catalog, system_record->secret, err)
                      : sr_err_set(err, SR_CORRUPT, "off-site record: malformed");
     if (status == SR_OK) {
-        part->epoch = catalog->epoch;
+        system_record->epoch = catalog->epoch;
     }
     strongroom__offsite_record__free_unpacked(catalog, NULL);
     return status;
@@ -68,9 +68,9 @@ int sr_backup_part_check(const struct sr_store *store, struct sr_part *part, str
 
 /* Backup jobs call sr_store_keep_after only once they run. Until then, keep everything that the
  * record shows as not yet backed up. */
-void sr_backup_part_loaded(struct sr_store *store, const struct sr_part *part)
+void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record)
 {
-    Strongroom__OffsiteRecord *catalog = unpack_catalog(part);
+    Strongroom__OffsiteRecord *catalog = unpack_catalog(system_record);
     if (catalog != NULL) {
         sr_store_keep_after(store, sr_backup_uploaded_revision(catalog));
     }
@@ -81,12 +81,12 @@ void sr_backup_part_loaded(struct sr_store *store, const struct sr_part *part)
 
 /* Store the new record and add it to the state hash. Takes over the reference @secret. */
 static int install_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
-                          struct sr_part_secret *secret, struct sr_err *err)
+                          struct sr_system_record_secret *secret, struct sr_err *err)
 {
-    const struct sr_part *before = store->parts[SR_PART_BACKUPS];
-    struct sr_part *next = sr_part_new(packed, secret);
+    const struct sr_system_record *before = store->system_records[SR_SYSTEM_CATALOG];
+    struct sr_system_record *next = sr_system_record_new(packed, secret);
     next->epoch = before == NULL ? 1 : before->epoch + 1;
-    return sr_part_install(store, hash, SR_PART_BACKUPS, next, err);
+    return sr_system_record_install(store, hash, SR_SYSTEM_CATALOG, next, err);
 }
 
 /* Create the first record, with the secret of an Init. */
@@ -111,7 +111,7 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     size_t size = strongroom__offsite_record__get_packed_size(&catalog);
     (void)strongroom__offsite_record__pack(&catalog, sr_buf_extend(&out, size));
     status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                            sr_part_secret_new(packed), err);
+                            sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);
     sr_buf_close(&out);
     return status;
@@ -124,7 +124,7 @@ static int apply_init(struct sr_store *store, struct sr_statehash *hash,
     struct sr_bytes packed = {init->secret.data, init->secret.len};
     int status = SR_OK;
     *ret_error = packed.size == SR_BACKUP_SECRET_BYTES ? SR_API_NONE : SR_API_BACKUP_INVALID;
-    if (*ret_error == SR_API_NONE && store->parts[SR_PART_BACKUPS] == NULL) {
+    if (*ret_error == SR_API_NONE && store->system_records[SR_SYSTEM_CATALOG] == NULL) {
         status = create_catalog(store, hash, packed, err);
     }
     if (packed.size > 0) {
@@ -143,22 +143,22 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
     uint8_t digest[SR_SHA256_BYTES];
     uint8_t signature[SR_SIGNATURE_BYTES];
     int status = SR_OK;
-    *ret_error = store->parts[SR_PART_BACKUPS] == NULL    ? SR_API_BACKUP_NO_CATALOG
+    *ret_error = store->system_records[SR_SYSTEM_CATALOG] == NULL    ? SR_API_BACKUP_NO_CATALOG
                  : packed.size != SR_BACKUP_SECRET_BYTES ? SR_API_BACKUP_INVALID
                                                           : SR_API_NONE;
     if (*ret_error == SR_API_NONE && (status = secret_digest(packed, digest, err)) == SR_OK &&
         (status = sr_backup_secret_unpack(packed.data, &secret, err)) == SR_OK &&
-        (status = sr_rotation_chain_sign(store->parts[SR_PART_BACKUPS]->secret->bytes,
+        (status = sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
                                      secret->public_key, signature, err)) ==
             SR_OK) { /* it begins with the seed */
-        Strongroom__OffsiteRecord *catalog = unpack_catalog(store->parts[SR_PART_BACKUPS]);
+        Strongroom__OffsiteRecord *catalog = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
         sr_check(catalog != NULL); /* as below */
         *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
         strongroom__offsite_record__free_unpacked(catalog, NULL);
     }
     if (out.size > 0) {
         status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                                sr_part_secret_new(packed), err);
+                                sr_system_record_secret_new(packed), err);
     }
     sr_backup_secret_free(secret);
     sr_buf_close(&out);
@@ -173,11 +173,11 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
                        struct sr_err *err)
 {
     struct sr_buf packed = {0};
-    if (store->parts[SR_PART_BACKUPS] == NULL) {
+    if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
         *ret_error = SR_API_BACKUP_NO_CATALOG;
         return SR_OK;
     }
-    Strongroom__OffsiteRecord *before = unpack_catalog(store->parts[SR_PART_BACKUPS]);
+    Strongroom__OffsiteRecord *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
     sr_check(before != NULL); /* it was unpacked, or packed, when it was taken over */
     *ret_error = command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE
                      ? sr_backup_set_secret_time(before, command->date, &packed)
@@ -185,7 +185,7 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
     int status = SR_OK;
     if (packed.size > 0) {
         status = install_catalog(store, hash, (struct sr_bytes){packed.data, packed.size},
-                                sr_part_secret_ref(store->parts[SR_PART_BACKUPS]->secret), err);
+                                sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
     }
     strongroom__offsite_record__free_unpacked(before, NULL);
     sr_buf_close(&packed);
@@ -235,14 +235,14 @@ int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
 
 uint64_t sr_store_catalog_epoch(const struct sr_store *store)
 {
-    return atomic_load(&store->part_epochs[SR_PART_BACKUPS]);
+    return atomic_load(&store->record_epochs[SR_SYSTEM_CATALOG]);
 }
 
 int sr_store_catalog(struct sr_store *store, Strongroom__OffsiteRecord **ret, struct sr_err *err)
 {
-    struct sr_part *part = sr_part_published(store, SR_PART_BACKUPS);
-    Strongroom__OffsiteRecord *catalog = unpack_catalog(part);
-    sr_part_unref(part);
+    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
+    Strongroom__OffsiteRecord *catalog = unpack_catalog(system_record);
+    sr_system_record_unref(system_record);
     if (catalog == NULL) {
         return sr_err_set(err, SR_CORRUPT, "off-site record: malformed in memory");
     }
@@ -253,11 +253,11 @@ int sr_store_catalog(struct sr_store *store, Strongroom__OffsiteRecord **ret, st
 int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,
                             struct sr_err *err)
 {
-    struct sr_part *part = sr_part_published(store, SR_PART_BACKUPS);
-    if (part == NULL) {
+    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
+    if (system_record == NULL) {
         return sr_err_set(err, SR_NOT_FOUND, "the cluster has no archive secret yet");
     }
-    int status = sr_backup_secret_unpack(part->secret->bytes, ret, err);
-    sr_part_unref(part);
+    int status = sr_backup_secret_unpack(system_record->secret->bytes, ret, err);
+    sr_system_record_unref(system_record);
     return status;
 }

@@ -11,8 +11,8 @@
 #include "storage/state/revision.h"
 
 /* For its row. */
-int sr_backup_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err);
-void sr_backup_part_loaded(struct sr_store *store, const struct sr_part *part);
+int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
+void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record);
 
 /* Apply thread: execute @command, which belongs to the entry being applied. The secret in an Init is
  * wiped afterwards. Fails only if the store fails, or with SR_FORMAT when this node acts at a lower

@@ -7,12 +7,12 @@
 #include "storage/state/cluster_change.h"
 #include "storage/state/cluster_draft.h"
 
-static size_t find_alarm(const Strongroom__ClusterRecord *record,
+static size_t find_alarm(const Strongroom__ClusterRecord *membership,
                          const Strongroom__AlarmRecord *alarm)
 {
     size_t at = 0;
-    while (at < record->n_alarms && (record->alarms[at]->member_id != alarm->member_id ||
-                                     record->alarms[at]->alarm != alarm->alarm)) {
+    while (at < membership->n_alarms && (membership->alarms[at]->member_id != alarm->member_id ||
+                                     membership->alarms[at]->alarm != alarm->alarm)) {
         at++;
     }
     return at;
@@ -34,18 +34,18 @@ enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
     }
-    if (alarm->member_id != 0 && sr_cluster_member(&builder->record, alarm->member_id) == NULL) {
+    if (alarm->member_id != 0 && sr_cluster_member(&builder->membership, alarm->member_id) == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
     }
-    if (find_alarm(&builder->record, alarm) < builder->record.n_alarms) {
+    if (find_alarm(&builder->membership, alarm) < builder->membership.n_alarms) {
         return SR_API_NONE;
     }
-    sr_check(builder->record.n_alarms < SR_ALARMS_MAX); /* each is there only once */
+    sr_check(builder->membership.n_alarms < SR_ALARMS_MAX); /* each is there only once */
     builder->alarm = *alarm;
     if (builder->alarm.index == 0) {
         builder->alarm.index = builder->index;
     }
-    size_t at = builder->record.n_alarms++;
+    size_t at = builder->membership.n_alarms++;
     for (; at > 0 && sr_cluster_alarm_is_before(alarm, builder->alarms[at - 1]); at--) {
         builder->alarms[at] = builder->alarms[at - 1];
     }
@@ -60,12 +60,12 @@ enum sr_api_error sr_cluster_clear(struct sr_membership_builder *builder,
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
     }
-    size_t at = find_alarm(&builder->record, alarm);
-    if (at == builder->record.n_alarms) {
+    size_t at = find_alarm(&builder->membership, alarm);
+    if (at == builder->membership.n_alarms) {
         return SR_API_NONE;
     }
-    builder->record.n_alarms--;
-    for (; at < builder->record.n_alarms; at++) {
+    builder->membership.n_alarms--;
+    for (; at < builder->membership.n_alarms; at++) {
         builder->alarms[at] = builder->alarms[at + 1];
     }
     builder->changed = true;

@@ -23,28 +23,28 @@ struct list {
     size_t count;
 };
 
-static void describe(struct member_message *member_message, const Strongroom__MemberRecord *record)
+static void describe(struct member_message *member_message, const Strongroom__MemberRecord *membership)
 {
     etcdserverpb__member__init(&member_message->member);
     (void)snprintf(member_message->peer_url, sizeof(member_message->peer_url), "https://%s",
-                   record->peer_address);
+                   membership->peer_address);
     member_message->peer_urls[0] = member_message->peer_url;
-    member_message->member.id = record->id;
+    member_message->member.id = membership->id;
     member_message->member.peerurls = member_message->peer_urls;
     member_message->member.n_peerurls = 1;
-    member_message->member.islearner = !record->voter;
-    if (record->feature_level > 0) {
-        member_message->member.name = record->name;
-        member_message->member.clienturls = record->client_urls;
-        member_message->member.n_clienturls = record->n_client_urls;
+    member_message->member.islearner = !membership->voter;
+    if (membership->feature_level > 0) {
+        member_message->member.name = membership->name;
+        member_message->member.clienturls = membership->client_urls;
+        member_message->member.n_clienturls = membership->n_client_urls;
     }
 }
 
-static void list_members(struct list *list, const Strongroom__ClusterRecord *record)
+static void list_members(struct list *list, const Strongroom__ClusterRecord *membership)
 {
-    list->count = record->n_members;
-    for (size_t i = 0; i < record->n_members; i++) {
-        describe(&list->member_message[i], record->members[i]);
+    list->count = membership->n_members;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        describe(&list->member_message[i], membership->members[i]);
         list->pointers[i] = &list->member_message[i].member;
     }
 }
@@ -55,11 +55,11 @@ static void append(struct sr_buf *body, const ProtobufCMessage *message)
     protobuf_c_message_pack(message, sr_buf_extend(body, size));
 }
 
-static void pack_add_response(const Strongroom__ClusterRecord *record, uint64_t id, struct sr_buf *body)
+static void pack_add_response(const Strongroom__ClusterRecord *membership, uint64_t id, struct sr_buf *body)
 {
     struct list list;
     Etcdserverpb__MemberAddResponse response = ETCDSERVERPB__MEMBER_ADD_RESPONSE__INIT;
-    list_members(&list, record);
+    list_members(&list, membership);
     response.members = list.pointers;
     response.n_members = list.count;
     for (size_t i = 0; i < list.count; i++) {
@@ -71,11 +71,11 @@ static void pack_add_response(const Strongroom__ClusterRecord *record, uint64_t 
 }
 
 /* The responses of Remove, Update and Promote have the same fields. */
-static void pack_members_response(const Strongroom__ClusterRecord *record, struct sr_buf *body)
+static void pack_members_response(const Strongroom__ClusterRecord *membership, struct sr_buf *body)
 {
     struct list list;
     Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
-    list_members(&list, record);
+    list_members(&list, membership);
     response.members = list.pointers;
     response.n_members = list.count;
     append(body, &response.base);
@@ -94,24 +94,24 @@ static void pack_alarm_response(const Strongroom__AlarmRecord *alarm, struct sr_
 }
 
 void sr_cluster_pack_response(const Strongroom__ClusterRecord *before,
-                       const Strongroom__ClusterRecord *record,
-                       const Strongroom__ClusterChange *change, struct sr_buf *body)
+                       const Strongroom__ClusterRecord *membership,
+                       const Strongroom__ClusterChange *command, struct sr_buf *body)
 {
-    switch (change->change_case) {
+    switch (command->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
-        pack_add_response(record, change->add->id, body);
+        pack_add_response(membership, command->add->id, body);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
-        pack_members_response(record, body);
+        pack_members_response(membership, body);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
-        pack_alarm_response(change->raise, body);
+        pack_alarm_response(command->raise, body);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
-        if (before->epoch != record->epoch) { /* it was there */
-            pack_alarm_response(change->clear, body);
+        if (before->epoch != membership->epoch) { /* it was there */
+            pack_alarm_response(command->clear, body);
         }
         break;
     default:

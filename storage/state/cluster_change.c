@@ -14,26 +14,26 @@
 
 /* ---- Looking ---- */
 
-static size_t find_member(const Strongroom__ClusterRecord *record, uint64_t id)
+static size_t find_member(const Strongroom__ClusterRecord *membership, uint64_t id)
 {
     size_t at = 0;
-    while (at < record->n_members && record->members[at]->id != id) {
+    while (at < membership->n_members && membership->members[at]->id != id) {
         at++;
     }
     return at;
 }
 
-const Strongroom__MemberRecord *sr_cluster_member(const Strongroom__ClusterRecord *record,
+const Strongroom__MemberRecord *sr_cluster_member(const Strongroom__ClusterRecord *membership,
                                                   uint64_t id)
 {
-    size_t at = find_member(record, id);
-    return at < record->n_members ? record->members[at] : NULL;
+    size_t at = find_member(membership, id);
+    return at < membership->n_members ? membership->members[at] : NULL;
 }
 
-static bool is_removed(const Strongroom__ClusterRecord *record, uint64_t id)
+static bool is_removed(const Strongroom__ClusterRecord *membership, uint64_t id)
 {
-    for (size_t i = 0; i < record->n_removed; i++) {
-        if (record->removed[i] == id) {
+    for (size_t i = 0; i < membership->n_removed; i++) {
+        if (membership->removed[i] == id) {
             return true;
         }
     }
@@ -41,33 +41,33 @@ static bool is_removed(const Strongroom__ClusterRecord *record, uint64_t id)
 }
 
 /* Whether a member other than @id has this name or address. An empty name belongs to nobody. */
-static bool has_name(const Strongroom__ClusterRecord *record, uint64_t id, const char *name)
+static bool has_name(const Strongroom__ClusterRecord *membership, uint64_t id, const char *name)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->id != id && name[0] != 0 &&
-            strcmp(record->members[i]->name, name) == 0) {
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id != id && name[0] != 0 &&
+            strcmp(membership->members[i]->name, name) == 0) {
             return true;
         }
     }
     return false;
 }
 
-static bool has_address(const Strongroom__ClusterRecord *record, uint64_t id, const char *address)
+static bool has_address(const Strongroom__ClusterRecord *membership, uint64_t id, const char *address)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->id != id &&
-            strcmp(record->members[i]->peer_address, address) == 0) {
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id != id &&
+            strcmp(membership->members[i]->peer_address, address) == 0) {
             return true;
         }
     }
     return false;
 }
 
-static size_t count_voters(const Strongroom__ClusterRecord *record)
+static size_t count_voters(const Strongroom__ClusterRecord *membership)
 {
     size_t count = 0;
-    for (size_t i = 0; i < record->n_members; i++) {
-        count += record->members[i]->voter;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        count += membership->members[i]->voter;
     }
     return count;
 }
@@ -77,8 +77,8 @@ static size_t count_voters(const Strongroom__ClusterRecord *record)
 /* Copy the member @id to draft->member, where it can be changed. */
 static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
 {
-    size_t at = find_member(&builder->record, id);
-    if (at == builder->record.n_members) {
+    size_t at = find_member(&builder->membership, id);
+    if (at == builder->membership.n_members) {
         return false;
     }
     builder->member = *builder->members[at];
@@ -88,8 +88,8 @@ static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
 
 static void insert_member(struct sr_membership_builder *builder, const Strongroom__MemberRecord *member)
 {
-    sr_check(builder->record.n_members < SR_MEMBERS_MAX);
-    size_t at = builder->record.n_members++;
+    sr_check(builder->membership.n_members < SR_MEMBERS_MAX);
+    size_t at = builder->membership.n_members++;
     builder->member = *member;
     while (at > 0 && builder->members[at - 1]->id > member->id) {
         builder->members[at] = builder->members[at - 1];
@@ -100,7 +100,7 @@ static void insert_member(struct sr_membership_builder *builder, const Strongroo
 }
 
 /* Whether @init can be the first record: members sorted by id, no two alike, at least one voter. */
-static bool is_first_record(const Strongroom__ClusterRecord *init)
+static bool is_valid_initial(const Strongroom__ClusterRecord *init)
 {
     if (init->n_members > SR_MEMBERS_MAX || init->n_removed > 0 || init->n_alarms > 0 ||
         init->n_leaving > 0 || count_voters(init) == 0) {
@@ -120,16 +120,16 @@ static bool is_first_record(const Strongroom__ClusterRecord *init)
 static enum sr_api_error change_init(struct sr_membership_builder *builder,
                                      const Strongroom__ClusterRecord *init)
 {
-    if (builder->record.epoch > 0) {
+    if (builder->membership.epoch > 0) {
         return SR_API_CLUSTER_CHANGED;
     }
-    if (!is_first_record(init)) {
+    if (!is_valid_initial(init)) {
         return SR_API_MEMBER_INVALID;
     }
     for (size_t i = 0; i < init->n_members; i++) {
         builder->members[i] = init->members[i];
     }
-    builder->record.n_members = init->n_members;
+    builder->membership.n_members = init->n_members;
     builder->changed = true;
     return SR_API_NONE;
 }
@@ -137,26 +137,26 @@ static enum sr_api_error change_init(struct sr_membership_builder *builder,
 static enum sr_api_error change_add(struct sr_membership_builder *builder,
                                     const Strongroom__MemberRecord *member)
 {
-    const Strongroom__ClusterRecord *record = &builder->record;
+    const Strongroom__ClusterRecord *membership = &builder->membership;
     if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0) {
         return SR_API_MEMBER_INVALID;
     }
-    if (is_removed(record, member->id)) {
+    if (is_removed(membership, member->id)) {
         return SR_API_MEMBER_REMOVED;
     }
-    if (sr_cluster_member(record, member->id) != NULL) {
+    if (sr_cluster_member(membership, member->id) != NULL) {
         return SR_API_MEMBER_EXISTS;
     }
-    if (has_address(record, member->id, member->peer_address)) {
+    if (has_address(membership, member->id, member->peer_address)) {
         return SR_API_PEER_URL_EXISTS;
     }
-    if (has_name(record, member->id, member->name)) {
+    if (has_name(membership, member->id, member->name)) {
         return SR_API_MEMBER_NAME_EXISTS;
     }
-    if (record->n_members == SR_MEMBERS_MAX) {
+    if (membership->n_members == SR_MEMBERS_MAX) {
         return SR_API_TOO_MANY_MEMBERS;
     }
-    if (!member->voter && record->n_members - count_voters(record) >= SR_LEARNERS_MAX) {
+    if (!member->voter && membership->n_members - count_voters(membership) >= SR_LEARNERS_MAX) {
         return SR_API_TOO_MANY_LEARNERS;
     }
     insert_member(builder, member);
@@ -166,21 +166,21 @@ static enum sr_api_error change_add(struct sr_membership_builder *builder,
 static void drop_alarms(struct sr_membership_builder *builder, uint64_t member_id)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < builder->record.n_alarms; i++) {
+    for (size_t i = 0; i < builder->membership.n_alarms; i++) {
         if (builder->alarms[i]->member_id != member_id) {
             builder->alarms[kept++] = builder->alarms[i];
         }
     }
-    builder->record.n_alarms = kept;
+    builder->membership.n_alarms = kept;
 }
 
 static void remember_removed(struct sr_membership_builder *builder, uint64_t id)
 {
-    if (builder->record.n_removed == SR_REMOVED_MAX) {
+    if (builder->membership.n_removed == SR_REMOVED_MAX) {
         memmove(builder->removed, builder->removed + 1, sizeof(builder->removed) - sizeof(uint64_t));
-        builder->record.n_removed--;
+        builder->membership.n_removed--;
     }
-    builder->removed[builder->record.n_removed++] = id;
+    builder->removed[builder->membership.n_removed++] = id;
 }
 
 /* Keep a removed member in `leaving`, as its vote may be needed until Raft's configuration is
@@ -190,28 +190,28 @@ static void keep_leaving(struct sr_membership_builder *builder, Strongroom__Memb
     if (member->feature_level == 0 || member->token_hash.len > 0) {
         return;
     }
-    if (builder->record.n_leaving == SR_MEMBERS_MAX) {
+    if (builder->membership.n_leaving == SR_MEMBERS_MAX) {
         memmove(builder->leaving, builder->leaving + 1,
                 sizeof(builder->leaving) - sizeof(builder->leaving[0]));
-        builder->record.n_leaving--;
+        builder->membership.n_leaving--;
     }
-    builder->leaving[builder->record.n_leaving++] = member;
+    builder->leaving[builder->membership.n_leaving++] = member;
 }
 
 static enum sr_api_error change_remove(struct sr_membership_builder *builder, uint64_t id, bool keep)
 {
-    size_t at = find_member(&builder->record, id);
-    if (at == builder->record.n_members) {
+    size_t at = find_member(&builder->membership, id);
+    if (at == builder->membership.n_members) {
         return SR_API_MEMBER_NOT_FOUND;
     }
-    if (builder->members[at]->voter && count_voters(&builder->record) == 1) {
+    if (builder->members[at]->voter && count_voters(&builder->membership) == 1) {
         return SR_API_NOT_ENOUGH_STARTED;
     }
     if (keep) {
         keep_leaving(builder, builder->members[at]);
     }
-    builder->record.n_members--;
-    for (; at < builder->record.n_members; at++) {
+    builder->membership.n_members--;
+    for (; at < builder->membership.n_members; at++) {
         builder->members[at] = builder->members[at + 1];
     }
     drop_alarms(builder, id);
@@ -229,7 +229,7 @@ static enum sr_api_error change_update(struct sr_membership_builder *builder,
     if (!sr_is_address(to->peer_address)) {
         return SR_API_MEMBER_URLS_INVALID;
     }
-    if (has_address(&builder->record, to->id, to->peer_address)) {
+    if (has_address(&builder->membership, to->id, to->peer_address)) {
         return SR_API_PEER_URL_EXISTS;
     }
     builder->changed = strcmp(builder->member.peer_address, to->peer_address) != 0;
@@ -282,7 +282,7 @@ static enum sr_api_error take_own(struct sr_membership_builder *builder,
         (member->name[0] != 0 && strcmp(member->name, own->name) != 0)) {
         return SR_API_MEMBER_INVALID;
     }
-    if (has_name(&builder->record, own->id, own->name)) {
+    if (has_name(&builder->membership, own->id, own->name)) {
         return SR_API_MEMBER_NAME_EXISTS;
     }
     if (is_other_directory(member, own)) {
@@ -337,56 +337,56 @@ static enum sr_api_error change_claim(struct sr_membership_builder *builder,
 /* ---- All of it ---- */
 
 static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
-                                      const Strongroom__ClusterChange *change)
+                                      const Strongroom__ClusterChange *command)
 {
-    switch (change->change_case) {
+    switch (command->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
-        return change_init(builder, change->init);
+        return change_init(builder, command->init);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD:
-        return change_add(builder, change->add);
+        return change_add(builder, command->add);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
-        return change_remove(builder, change->remove, change->keep_leaving);
+        return change_remove(builder, command->remove, command->keep_leaving);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
-        return change_update(builder, change->update);
+        return change_update(builder, command->update);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
-        return change_promote(builder, change->promote);
+        return change_promote(builder, command->promote);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
-        return change_publish(builder, change->publish);
+        return change_publish(builder, command->publish);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
-        return change_claim(builder, change->claim);
+        return change_claim(builder, command->claim);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
-        return sr_cluster_raise(builder, change->raise);
+        return sr_cluster_raise(builder, command->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
-        return sr_cluster_clear(builder, change->clear);
+        return sr_cluster_clear(builder, command->clear);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
-        builder->changed = builder->record.restarting != 0 || change->restarting != 0;
-        builder->record.restarting = change->restarting;
+        builder->changed = builder->membership.restarting != 0 || command->restarting != 0;
+        builder->membership.restarting = command->restarting;
         return SR_API_NONE;
     default:
         return SR_API_NONE; /* a Check changes nothing here */
     }
 }
 
-enum sr_api_error sr_cluster_change(const Strongroom__ClusterRecord *record,
-                                    const Strongroom__ClusterChange *change, uint64_t index,
+enum sr_api_error sr_cluster_change(const Strongroom__ClusterRecord *membership,
+                                    const Strongroom__ClusterChange *command, uint64_t index,
                                     struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
-    if (change->expected_epoch != 0 && change->expected_epoch != record->epoch) {
+    if (command->expected_epoch != 0 && command->expected_epoch != membership->epoch) {
         return SR_API_CLUSTER_CHANGED;
     }
-    if (record->epoch == 0 && change->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
-        change->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
+    if (membership->epoch == 0 && command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
+        command->change_case != STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK) {
         return SR_API_CLUSTER_UNKNOWN;
     }
     struct sr_membership_builder builder;
-    sr_membership_builder_init(&builder, record, index);
-    enum sr_api_error error = apply_to_builder(&builder, change);
+    sr_membership_builder_init(&builder, membership, index);
+    enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
-        builder.record.epoch++;
-        size_t size = strongroom__cluster_record__get_packed_size(&builder.record);
-        strongroom__cluster_record__pack(&builder.record, sr_buf_extend(ret_packed, size));
+        builder.membership.epoch++;
+        size_t size = strongroom__cluster_record__get_packed_size(&builder.membership);
+        strongroom__cluster_record__pack(&builder.membership, sr_buf_extend(ret_packed, size));
     }
     return error;
 }

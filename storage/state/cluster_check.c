@@ -11,14 +11,14 @@
 #include "storage/state/cluster_change.h"
 
 /* Whether member @i is valid, in order, and differs from those before it. */
-static bool has_valid_member(const Strongroom__ClusterRecord *record, size_t i)
+static bool has_valid_member(const Strongroom__ClusterRecord *membership, size_t i)
 {
-    const Strongroom__MemberRecord *member = record->members[i];
-    if (!sr_is_member(member, true) || (i > 0 && record->members[i - 1]->id >= member->id)) {
+    const Strongroom__MemberRecord *member = membership->members[i];
+    if (!sr_is_member(member, true) || (i > 0 && membership->members[i - 1]->id >= member->id)) {
         return false;
     }
     for (size_t k = 0; k < i; k++) {
-        const Strongroom__MemberRecord *other = record->members[k];
+        const Strongroom__MemberRecord *other = membership->members[k];
         if (strcmp(other->peer_address, member->peer_address) == 0 ||
             (member->name[0] != 0 && strcmp(other->name, member->name) == 0)) {
             return false;
@@ -28,52 +28,52 @@ static bool has_valid_member(const Strongroom__ClusterRecord *record, size_t i)
 }
 
 /* The same for alarm @i, which must belong to a member, or with ID 0 to the cluster. */
-static bool has_valid_alarm(const Strongroom__ClusterRecord *record, size_t i)
+static bool has_valid_alarm(const Strongroom__ClusterRecord *membership, size_t i)
 {
-    const Strongroom__AlarmRecord *alarm = record->alarms[i];
+    const Strongroom__AlarmRecord *alarm = membership->alarms[i];
     return sr_cluster_is_alarm(alarm->alarm) &&
-           (alarm->member_id == 0 || sr_cluster_member(record, alarm->member_id) != NULL) &&
-           (i == 0 || sr_cluster_alarm_is_before(record->alarms[i - 1], alarm));
+           (alarm->member_id == 0 || sr_cluster_member(membership, alarm->member_id) != NULL) &&
+           (i == 0 || sr_cluster_alarm_is_before(membership->alarms[i - 1], alarm));
 }
 
 /* The same for the leaving member @i. */
-static bool has_valid_leaving(const Strongroom__ClusterRecord *record, size_t i)
+static bool has_valid_leaving(const Strongroom__ClusterRecord *membership, size_t i)
 {
-    const Strongroom__MemberRecord *member = record->leaving[i];
+    const Strongroom__MemberRecord *member = membership->leaving[i];
     for (size_t k = 0; k < i; k++) {
-        if (record->leaving[k]->id == member->id) {
+        if (membership->leaving[k]->id == member->id) {
             return false;
         }
     }
-    return sr_is_member(member, false) && sr_cluster_member(record, member->id) == NULL;
+    return sr_is_member(member, false) && sr_cluster_member(membership, member->id) == NULL;
 }
 
-bool sr_cluster_is_record(const Strongroom__ClusterRecord *record)
+bool sr_membership_is_valid(const Strongroom__ClusterRecord *membership)
 {
     size_t voters = 0;
-    if (record->epoch == 0 || record->n_members > SR_MEMBERS_MAX ||
-        record->n_removed > SR_REMOVED_MAX || record->n_alarms > SR_ALARMS_MAX ||
-        record->n_leaving > SR_MEMBERS_MAX) {
+    if (membership->epoch == 0 || membership->n_members > SR_MEMBERS_MAX ||
+        membership->n_removed > SR_REMOVED_MAX || membership->n_alarms > SR_ALARMS_MAX ||
+        membership->n_leaving > SR_MEMBERS_MAX) {
         return false;
     }
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (!has_valid_member(record, i)) {
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (!has_valid_member(membership, i)) {
             return false;
         }
-        voters += record->members[i]->voter;
+        voters += membership->members[i]->voter;
     }
-    for (size_t i = 0; i < record->n_removed; i++) {
-        if (sr_cluster_member(record, record->removed[i]) != NULL) {
-            return false;
-        }
-    }
-    for (size_t i = 0; i < record->n_alarms; i++) {
-        if (!has_valid_alarm(record, i)) {
+    for (size_t i = 0; i < membership->n_removed; i++) {
+        if (sr_cluster_member(membership, membership->removed[i]) != NULL) {
             return false;
         }
     }
-    for (size_t i = 0; i < record->n_leaving; i++) {
-        if (!has_valid_leaving(record, i)) {
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        if (!has_valid_alarm(membership, i)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < membership->n_leaving; i++) {
+        if (!has_valid_leaving(membership, i)) {
             return false;
         }
     }

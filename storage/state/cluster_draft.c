@@ -14,20 +14,20 @@ static void copy_list(void *to, const void *from, size_t size)
     memmove(to, size > 0 ? from : to, size);
 }
 
-void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *record,
+void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *membership,
                            uint64_t index)
 {
-    sr_check(record->n_members <= SR_MEMBERS_MAX && record->n_removed <= SR_REMOVED_MAX &&
-             record->n_alarms <= SR_ALARMS_MAX && record->n_leaving <= SR_MEMBERS_MAX);
-    builder->record = *record;
-    builder->record.members = builder->members;
-    builder->record.alarms = builder->alarms;
-    builder->record.removed = builder->removed;
-    builder->record.leaving = builder->leaving;
-    copy_list(builder->members, record->members, record->n_members * sizeof(builder->members[0]));
-    copy_list(builder->alarms, record->alarms, record->n_alarms * sizeof(builder->alarms[0]));
-    copy_list(builder->removed, record->removed, record->n_removed * sizeof(builder->removed[0]));
-    copy_list(builder->leaving, record->leaving, record->n_leaving * sizeof(builder->leaving[0]));
+    sr_check(membership->n_members <= SR_MEMBERS_MAX && membership->n_removed <= SR_REMOVED_MAX &&
+             membership->n_alarms <= SR_ALARMS_MAX && membership->n_leaving <= SR_MEMBERS_MAX);
+    builder->membership = *membership;
+    builder->membership.members = builder->members;
+    builder->membership.alarms = builder->alarms;
+    builder->membership.removed = builder->removed;
+    builder->membership.leaving = builder->leaving;
+    copy_list(builder->members, membership->members, membership->n_members * sizeof(builder->members[0]));
+    copy_list(builder->alarms, membership->alarms, membership->n_alarms * sizeof(builder->alarms[0]));
+    copy_list(builder->removed, membership->removed, membership->n_removed * sizeof(builder->removed[0]));
+    copy_list(builder->leaving, membership->leaving, membership->n_leaving * sizeof(builder->leaving[0]));
     strongroom__member_record__init(&builder->member);
     strongroom__alarm_record__init(&builder->alarm);
     builder->index = index;

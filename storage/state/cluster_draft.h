@@ -15,7 +15,7 @@
 #include "proto/limits.h"
 
 struct sr_membership_builder {
-    Strongroom__ClusterRecord record;
+    Strongroom__ClusterRecord membership;
     Strongroom__MemberRecord *members[SR_MEMBERS_MAX];
     Strongroom__AlarmRecord *alarms[SR_ALARMS_MAX];
     uint64_t removed[SR_REMOVED_MAX];
@@ -26,9 +26,9 @@ struct sr_membership_builder {
     bool changed;
 };
 
-/* @record must outlive @builder, and be within its bounds. @index is that of the log entry with the
+/* @membership must outlive @builder, and be within its bounds. @index is that of the log entry with the
  * change. */
-void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *record,
+void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *membership,
                            uint64_t index);
 
 /* Changes of the alarms (cluster_alarms.c). */

@@ -19,75 +19,75 @@
 /* ---- One record ---- */
 
 /* Whether more than half of the voters' disks have room. */
-static bool quorum_has_space(const Strongroom__ClusterRecord *record)
+static bool quorum_has_space(const Strongroom__ClusterRecord *membership)
 {
     size_t voters = 0;
     size_t full = 0;
-    for (size_t i = 0; i < record->n_members; i++) {
-        voters += record->members[i]->voter;
-        for (size_t k = 0; record->members[i]->voter && k < record->n_alarms; k++) {
-            full += record->alarms[k]->member_id == record->members[i]->id &&
-                    record->alarms[k]->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        voters += membership->members[i]->voter;
+        for (size_t k = 0; membership->members[i]->voter && k < membership->n_alarms; k++) {
+            full += membership->alarms[k]->member_id == membership->members[i]->id &&
+                    membership->alarms[k]->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE;
         }
     }
     return voters == 0 || voters - full > voters / 2;
 }
 
-static unsigned alarms_of(const Strongroom__ClusterRecord *record, uint64_t own_id)
+static unsigned alarms_of(const Strongroom__ClusterRecord *membership, uint64_t own_id)
 {
     unsigned alarms = 0;
-    for (size_t i = 0; i < record->n_alarms; i++) {
-        const Strongroom__AlarmRecord *alarm = record->alarms[i];
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        const Strongroom__AlarmRecord *alarm = membership->alarms[i];
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
             alarms |= SR_ALARM_NO_SPACE | (alarm->member_id == 0 ? SR_ALARM_NO_PUTS : 0u);
         } else if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
             alarms |= SR_ALARM_CORRUPT | (alarm->member_id == own_id ? SR_ALARM_CORRUPT_HERE : 0u);
         }
     }
-    return quorum_has_space(record) ? alarms : alarms | SR_ALARM_NO_PUTS;
+    return quorum_has_space(membership) ? alarms : alarms | SR_ALARM_NO_PUTS;
 }
 
 /* Unpack a record that may come from outside; NULL when it is not valid. protobuf-c keeps unknown
  * fields, and may pack them into bytes that it cannot read again. sr_message_check rules that out
  * first. */
-static Strongroom__ClusterRecord *unpack_strange(struct sr_bytes packed)
+static Strongroom__ClusterRecord *unpack_untrusted(struct sr_bytes packed)
 {
     int status =
         sr_message_check(&strongroom__cluster_record__descriptor, packed.data, packed.size, NULL);
-    Strongroom__ClusterRecord *record =
+    Strongroom__ClusterRecord *membership =
         status == SR_OK ? strongroom__cluster_record__unpack(NULL, packed.size, packed.data) : NULL;
-    if (record != NULL && !sr_cluster_is_record(record)) {
-        strongroom__cluster_record__free_unpacked(record, NULL);
-        record = NULL;
+    if (membership != NULL && !sr_membership_is_valid(membership)) {
+        strongroom__cluster_record__free_unpacked(membership, NULL);
+        membership = NULL;
     }
-    return record;
+    return membership;
 }
 
-int sr_cluster_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
-    Strongroom__ClusterRecord *record = unpack_strange((struct sr_bytes){part->packed, part->size});
-    if (record == NULL) {
+    Strongroom__ClusterRecord *membership = unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
+    if (membership == NULL) {
         return sr_err_set(err, SR_CORRUPT, "cluster record: malformed");
     }
-    part->epoch = record->epoch;
-    part->facts[SR_CLUSTER_ALARMS] = alarms_of(record, store->options.member_id);
-    part->facts[SR_CLUSTER_LEVEL] = sr_cluster_level(record);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    system_record->epoch = membership->epoch;
+    system_record->cached[SR_CLUSTER_ALARMS] = alarms_of(membership, store->options.member_id);
+    system_record->cached[SR_CLUSTER_LEVEL] = sr_cluster_level(membership);
+    strongroom__cluster_record__free_unpacked(membership, NULL);
     return SR_OK;
 }
 
-void sr_cluster_part_published(struct sr_store *store, const struct sr_part *part)
+void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record)
 {
-    atomic_store(&store->alarms, part->facts[SR_CLUSTER_ALARMS]);
-    atomic_store(&store->lmdb.may_shorten, part->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
+    atomic_store(&store->alarms, system_record->cached[SR_CLUSTER_ALARMS]);
+    atomic_store(&store->lmdb.may_shorten, system_record->cached[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_SHORT);
 }
 
-void sr_cluster_part_foresee(struct sr_store *store, struct sr_bytes packed)
+void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
 {
-    Strongroom__ClusterRecord *record = unpack_strange(packed);
-    if (record != NULL) {
-        atomic_store(&store->lmdb.may_shorten, sr_cluster_level(record) >= SR_FEATURE_LEVEL_SHORT);
-        strongroom__cluster_record__free_unpacked(record, NULL);
+    Strongroom__ClusterRecord *membership = unpack_untrusted(packed);
+    if (membership != NULL) {
+        atomic_store(&store->lmdb.may_shorten, sr_cluster_level(membership) >= SR_FEATURE_LEVEL_SHORT);
+        strongroom__cluster_record__free_unpacked(membership, NULL);
     }
 }
 
@@ -99,11 +99,11 @@ static int note_check(struct sr_store *store, struct sr_statehash *hash, struct 
     struct sr_store_check check = {.index = store->apply.applied_index + 1,
                                    .revision = store->apply.revision};
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
-    for (size_t id = 0; id < SR_PARTS; id++) {
-        const struct sr_part *part = store->parts[id];
-        if (part != NULL) {
-            sr_statehash_part(hash, store->part_rows[id].event,
-                              (struct sr_bytes){part->packed, part->size});
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        const struct sr_system_record *system_record = store->system_records[id];
+        if (system_record != NULL) {
+            sr_statehash_system_record(hash, store->record_types[id].event,
+                              (struct sr_bytes){system_record->packed, system_record->size});
         }
     }
     int status = sr_statehash_end(hash, check.hash, err);
@@ -116,41 +116,41 @@ static int note_check(struct sr_store *store, struct sr_statehash *hash, struct 
 }
 
 /* Store the new record and add it to the state hash. */
-static int install_record(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
+static int install_membership(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
                           struct sr_err *err)
 {
-    struct sr_part *next = sr_part_new(packed, NULL);
-    int status = sr_cluster_part_check(store, next, err);
+    struct sr_system_record *next = sr_system_record_new(packed, NULL);
+    int status = sr_membership_check(store, next, err);
     if (status != SR_OK) {
-        sr_part_unref(next);
+        sr_system_record_unref(next);
         return status;
     }
-    return sr_part_install(store, hash, SR_PART_CLUSTER, next, err);
+    return sr_system_record_install(store, hash, SR_SYSTEM_MEMBERSHIP, next, err);
 }
 
-static Strongroom__ClusterRecord *unpack_cluster(const struct sr_part *part)
+static Strongroom__ClusterRecord *unpack_membership(const struct sr_system_record *system_record)
 {
-    return strongroom__cluster_record__unpack(NULL, part == NULL ? 0 : part->size,
-                                              part == NULL ? NULL : part->packed);
+    return strongroom__cluster_record__unpack(NULL, system_record == NULL ? 0 : system_record->size,
+                                              system_record == NULL ? NULL : system_record->packed);
 }
 
-static int change_record(struct sr_store *store, struct sr_statehash *hash,
-                         const Strongroom__ClusterChange *change, struct sr_reply *reply,
+static int update_membership(struct sr_store *store, struct sr_statehash *hash,
+                         const Strongroom__ClusterChange *command, struct sr_reply *reply,
                          enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_buf packed = {0};
-    Strongroom__ClusterRecord *before = unpack_cluster(store->parts[SR_PART_CLUSTER]);
+    Strongroom__ClusterRecord *before = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
     Strongroom__ClusterRecord *after = NULL;
     sr_check(before != NULL); /* it was unpacked when it was taken over */
     int status = SR_OK;
-    *ret_error = sr_cluster_change(before, change, store->apply.applied_index + 1, &packed);
+    *ret_error = sr_cluster_change(before, command, store->apply.applied_index + 1, &packed);
     if (packed.size > 0) {
-        status = install_record(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
+        status = install_membership(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
-        after = unpack_cluster(store->parts[SR_PART_CLUSTER]);
+        after = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
         sr_check(after != NULL);
-        sr_cluster_pack_response(before, after, change, &reply->buf);
+        sr_cluster_pack_response(before, after, command, &reply->buf);
         strongroom__cluster_record__free_unpacked(after, NULL);
     }
     strongroom__cluster_record__free_unpacked(before, NULL);
@@ -158,43 +158,43 @@ static int change_record(struct sr_store *store, struct sr_statehash *hash,
     return status;
 }
 
-/* Whether @record has fields that only nodes from SR_FEATURE_LEVEL_TRUST on know. */
-static bool needs_trust(const Strongroom__ClusterRecord *record)
+/* Whether @membership has fields that only nodes from SR_FEATURE_LEVEL_TRUST on know. */
+static bool needs_trust(const Strongroom__ClusterRecord *membership)
 {
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->incarnation != 0) {
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->incarnation != 0) {
             return true;
         }
     }
-    return record->n_leaving > 0;
+    return membership->n_leaving > 0;
 }
 
-/* The feature level that a node needs for @change. */
-static unsigned level_of(const Strongroom__ClusterChange *change)
+/* The feature level that a node needs for @command. */
+static unsigned level_of(const Strongroom__ClusterChange *command)
 {
-    if (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING) {
+    if (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING) {
         return SR_FEATURE_LEVEL_AUDIT;
     }
-    bool trusts = (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
-                   needs_trust(change->init)) ||
-                  change->keep_leaving ||
-                  (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH &&
-                   change->publish->incarnation != 0);
+    bool trusts = (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT &&
+                   needs_trust(command->init)) ||
+                  command->keep_leaving ||
+                  (command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH &&
+                   command->publish->incarnation != 0);
     return trusts ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
 }
 
 int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
-                     const Strongroom__ClusterChange *change, struct sr_reply *reply,
+                     const Strongroom__ClusterChange *command, struct sr_reply *reply,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
-    if (store->options.feature_level < level_of(change)) {
+    if (store->options.feature_level < level_of(command)) {
         return sr_err_set(err, SR_FORMAT,
                           "a command of feature level %u, but this node acts at level %u",
-                          level_of(change), store->options.feature_level);
+                          level_of(command), store->options.feature_level);
     }
-    bool is_check = change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    bool is_check = command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
     int status = is_check ? note_check(store, hash, err) : SR_OK;
-    return status == SR_OK ? change_record(store, hash, change, reply, ret_error, err) : status;
+    return status == SR_OK ? update_membership(store, hash, command, reply, ret_error, err) : status;
 }
 
 /* Whether @command adds to the state. As in etcd, a grant counts as a put. */
@@ -210,8 +210,8 @@ static bool has_put(const Strongroom__Command *command)
 enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
                                      const Strongroom__Command *command)
 {
-    const struct sr_part *part = store->parts[SR_PART_CLUSTER];
-    unsigned alarms = part == NULL ? 0 : part->facts[SR_CLUSTER_ALARMS];
+    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
+    unsigned alarms = system_record == NULL ? 0 : system_record->cached[SR_CLUSTER_ALARMS];
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_OFFSITE ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
@@ -228,38 +228,38 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
 
 unsigned sr_store_cluster_level(struct sr_store *store)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__ClusterRecord *membership = NULL;
     unsigned level = 0;
-    if (sr_store_cluster(store, &record, NULL) == SR_OK && record->epoch > 0) {
-        level = needs_trust(record) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
+    if (sr_store_membership(store, &membership, NULL) == SR_OK && membership->epoch > 0) {
+        level = needs_trust(membership) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
-    if (sr_store_audit_epoch(store) > 0 || atomic_load(&store->part_epochs[SR_PART_ERASURE]) > 0) {
+    strongroom__cluster_record__free_unpacked(membership, NULL);
+    if (sr_store_audit_epoch(store) > 0 || atomic_load(&store->record_epochs[SR_SYSTEM_ERASURE]) > 0) {
         return SR_FEATURE_LEVEL_AUDIT;
     }
     return sr_leases_granted(store) > 0 ? SR_FEATURE_LEVEL_LEASES : level;
 }
 
-uint64_t sr_store_cluster_epoch(const struct sr_store *store)
+uint64_t sr_store_membership_epoch(const struct sr_store *store)
 {
-    return atomic_load(&store->part_epochs[SR_PART_CLUSTER]);
+    return atomic_load(&store->record_epochs[SR_SYSTEM_MEMBERSHIP]);
 }
 
-bool sr_cluster_has_removed(const Strongroom__ClusterRecord *record, uint64_t id)
+bool sr_cluster_has_removed(const Strongroom__ClusterRecord *membership, uint64_t id)
 {
-    for (size_t i = 0; i < record->n_removed; i++) {
-        if (record->removed[i] == id) {
+    for (size_t i = 0; i < membership->n_removed; i++) {
+        if (membership->removed[i] == id) {
             return true;
         }
     }
     return false;
 }
 
-unsigned sr_cluster_level(const Strongroom__ClusterRecord *record)
+unsigned sr_cluster_level(const Strongroom__ClusterRecord *membership)
 {
     unsigned level = UINT_MAX;
-    for (size_t i = 0; i < record->n_members; i++) {
-        unsigned one = record->members[i]->feature_level;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        unsigned one = membership->members[i]->feature_level;
         level = one > 0 && one < level ? one : level;
     }
     return level == UINT_MAX ? 0 : level;
@@ -270,15 +270,15 @@ unsigned sr_store_alarms(const struct sr_store *store)
     return atomic_load(&store->alarms);
 }
 
-int sr_store_cluster(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err)
+int sr_store_membership(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err)
 {
-    struct sr_part *part = sr_part_published(store, SR_PART_CLUSTER);
-    Strongroom__ClusterRecord *record = unpack_cluster(part);
-    sr_part_unref(part);
-    if (record == NULL) {
+    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
+    Strongroom__ClusterRecord *membership = unpack_membership(system_record);
+    sr_system_record_unref(system_record);
+    if (membership == NULL) {
         return sr_err_set(err, SR_CORRUPT, "cluster record: malformed in memory");
     }
-    *ret = record;
+    *ret = membership;
     return SR_OK;
 }
 

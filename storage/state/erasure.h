@@ -17,18 +17,18 @@ Strongroom__ErasureRecord *sr_store_erasure(struct sr_store *store);
 Strongroom__ErasureRecord *sr_store_erasure_at(struct sr_store *store,
                                                struct sr_subjects_point *ret_point,
                                                uint64_t *ret_index);
-void sr_erasure_free(Strongroom__ErasureRecord *record); /* NULL is fine */
+void sr_erasure_free(Strongroom__ErasureRecord *state); /* NULL is fine */
 
-/* Whether @record is still that of the cluster that this one was made from. */
-bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureRecord *record);
+/* Whether @state is still that of the cluster that this one was made from. */
+bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureRecord *state);
 /* Whether a compaction up to @revision has finished in this node's database. */
 bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision);
-/* Whether @record has the pattern @text. */
-bool sr_erasure_has_pattern(const Strongroom__ErasureRecord *record, const char *text);
-/* What @record says of the member @id, or of the target @name: zeros if it says nothing. */
-const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureRecord *record,
+/* Whether @state has the pattern @text. */
+bool sr_erasure_has_pattern(const Strongroom__ErasureRecord *state, const char *text);
+/* What @state says of the member @id, or of the target @name: zeros if it says nothing. */
+const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureRecord *state,
                                                    uint64_t id);
-const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureRecord *record,
+const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureRecord *state,
                                                    const char *name);
 
 #define SR_KEY_HOLDERS_MAX (SR_MEMBERS_MAX + SR_BACKUP_TARGETS_MAX)
@@ -45,8 +45,8 @@ struct sr_key_holders {
     uint64_t everywhere; /* and up to this one they are complete */
 };
 
-/* Find out how far the erasures of @record are. */
-void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureRecord *record,
+/* Find out how far the erasures of @state are. */
+void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureRecord *state,
                         struct sr_key_holders *ret);
 
 #endif

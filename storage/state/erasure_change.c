@@ -15,22 +15,22 @@
 /* Give the draft a line for each holder that there is now. */
 static void list_holders(struct erasure_builder *builder, const Strongroom__ErasureRecord *old)
 {
-    Strongroom__ErasureRecord *record = &builder->record;
-    struct sr_part **parts = builder->store->parts;
-    sr_erasure_holders_of(parts[SR_PART_CLUSTER], parts[SR_PART_BACKUPS], old, &builder->holders);
-    record->members = builder->members;
-    record->targets = builder->targets;
-    record->n_members = record->n_targets = 0;
+    Strongroom__ErasureRecord *state = &builder->state;
+    struct sr_system_record **system_records = builder->store->system_records;
+    sr_erasure_holders_of(system_records[SR_SYSTEM_MEMBERSHIP], system_records[SR_SYSTEM_CATALOG], old, &builder->holders);
+    state->members = builder->members;
+    state->targets = builder->targets;
+    state->n_members = state->n_targets = 0;
     for (size_t i = 0; i < builder->holders.count; i++) {
         struct sr_key_holder *holder = &builder->holders.list[i];
         if (holder->member != 0) {
             builder->member_copies[i] = *sr_erasure_member(old, holder->member);
             builder->member_copies[i].id = holder->member;
-            builder->members[record->n_members++] = &builder->member_copies[i];
+            builder->members[state->n_members++] = &builder->member_copies[i];
         } else {
             builder->target_copies[i] = *sr_erasure_target(old, holder->name);
             builder->target_copies[i].name = holder->name;
-            builder->targets[record->n_targets++] = &builder->target_copies[i];
+            builder->targets[state->n_targets++] = &builder->target_copies[i];
         }
     }
 }
@@ -39,7 +39,7 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
 {
     struct erasure_builder *builder = sr_zalloc(sizeof(*builder));
     builder->store = store;
-    builder->record = *old;
+    builder->state = *old;
     for (size_t i = 0; i < old->n_patterns; i++) {
         builder->patterns[i] = old->patterns[i];
     }
@@ -49,13 +49,13 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
     for (size_t i = 0; i < old->n_former_clusters; i++) {
         builder->former[i] = old->former_clusters[i];
     }
-    builder->record.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
+    builder->state.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
     for (size_t i = 0; i < old->n_hidden; i++) {
-        builder->record.hidden[i] = old->hidden[i];
+        builder->state.hidden[i] = old->hidden[i];
     }
-    builder->record.patterns = builder->patterns;
-    builder->record.pending = builder->pending;
-    builder->record.former_clusters = builder->former;
+    builder->state.patterns = builder->patterns;
+    builder->state.pending = builder->pending;
+    builder->state.former_clusters = builder->former;
     list_holders(builder, old);
     return builder;
 }
@@ -64,73 +64,73 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
 
 static bool add_pattern(struct erasure_builder *builder, char *text)
 {
-    Strongroom__ErasureRecord *record = &builder->record;
-    if (!sr_subject_pattern_is_valid(text) || record->n_patterns == SR_SUBJECT_PATTERNS_MAX) {
+    Strongroom__ErasureRecord *state = &builder->state;
+    if (!sr_subject_pattern_is_valid(text) || state->n_patterns == SR_SUBJECT_PATTERNS_MAX) {
         return false;
     }
-    for (size_t i = 0; i < record->n_patterns; i++) {
-        if (sr_subject_patterns_overlap(record->patterns[i]->text, text)) {
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (sr_subject_patterns_overlap(state->patterns[i]->text, text)) {
             return false;
         }
     }
-    Strongroom__SubjectPattern *pattern = &builder->added[record->n_patterns];
+    Strongroom__SubjectPattern *pattern = &builder->added[state->n_patterns];
     strongroom__subject_pattern__init(pattern);
     pattern->text = text;
-    pattern->key_epoch = record->key_epoch + 1;
+    pattern->key_epoch = state->key_epoch + 1;
     pattern->revision = builder->store->apply.revision;
-    builder->patterns[record->n_patterns++] = pattern;
+    builder->patterns[state->n_patterns++] = pattern;
     return true;
 }
 
 /* The record comes from the cluster that this one was made from. */
 static void adopt(struct erasure_builder *builder)
 {
-    Strongroom__ErasureRecord *record = &builder->record;
-    record->n_former_clusters += record->n_former_clusters < SR_FORMER_CLUSTERS_MAX;
-    builder->former[record->n_former_clusters - 1] = record->cluster_id;
-    record->key_index = 0;
-    record->n_members = record->n_targets = 0;
-    record->last_compacted = 0; /* its revision may be of another history; a restore compacts */
+    Strongroom__ErasureRecord *state = &builder->state;
+    state->n_former_clusters += state->n_former_clusters < SR_FORMER_CLUSTERS_MAX;
+    builder->former[state->n_former_clusters - 1] = state->cluster_id;
+    state->key_index = 0;
+    state->n_members = state->n_targets = 0;
+    state->last_compacted = 0; /* its revision may be of another history; a restore compacts */
     /* A backup from before a pattern has legacy values up to its own last revision. */
-    for (size_t i = 0; i < record->n_patterns; i++) {
-        if (record->patterns[i]->revision > builder->store->apply.revision) {
-            record->patterns[i]->revision = builder->store->apply.revision;
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (state->patterns[i]->revision > builder->store->apply.revision) {
+            state->patterns[i]->revision = builder->store->apply.revision;
         }
     }
-    if (record->legacy != NULL) {
-        record->legacy->index = 0;
+    if (state->legacy != NULL) {
+        state->legacy->index = 0;
     }
     /* Otherwise a restore after the due date would leave no time to cancel. */
-    for (size_t i = 0; i < record->n_hidden; i++) {
-        record->hidden[i]->due_ms = 0;
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        state->hidden[i]->due_ms = 0;
     }
 }
 
 static enum sr_api_error configure(struct erasure_builder *builder,
                                    const Strongroom__ErasureConfigure *wanted)
 {
-    Strongroom__ErasureRecord *record = &builder->record;
+    Strongroom__ErasureRecord *state = &builder->state;
     struct sr_store *store = builder->store;
-    size_t before = record->n_patterns;
+    size_t before = state->n_patterns;
     if (!erasure_may_advance(builder, wanted->random) || before + wanted->n_patterns == 0) {
         return SR_API_ERASURE_INVALID;
     }
     for (size_t i = 0; i < wanted->n_patterns; i++) {
-        if (!sr_erasure_has_pattern(record, wanted->patterns[i]) &&
+        if (!sr_erasure_has_pattern(state, wanted->patterns[i]) &&
             !add_pattern(builder, wanted->patterns[i])) {
             return SR_API_SUBJECT_PATTERN;
         }
     }
-    if (record->epoch == 0) {
-        record->lineage = wanted->lineage;
-        record->key_index = store->apply.applied_index + 1;
-    } else if (sr_erasure_is_inherited(store, record)) {
+    if (state->epoch == 0) {
+        state->lineage = wanted->lineage;
+        state->key_index = store->apply.applied_index + 1;
+    } else if (sr_erasure_is_inherited(store, state)) {
         adopt(builder);
-    } else if (record->n_patterns == before) {
+    } else if (state->n_patterns == before) {
         return SR_API_NONE; /* another member was quicker */
     }
-    record->cluster_id = store->options.cluster_id;
-    record->key_epoch++;
+    state->cluster_id = store->options.cluster_id;
+    state->key_epoch++;
     sr_subjects_advance(store->subjects, wanted->random.data);
     return SR_API_NONE;
 }
@@ -140,12 +140,12 @@ static int classify_patterns(struct erasure_builder *builder, const struct sr_ch
                              size_t first, struct sr_err *err)
 {
     int status = SR_OK;
-    for (size_t i = first; status == SR_OK && i < builder->record.n_patterns; i++) {
+    for (size_t i = first; status == SR_OK && i < builder->state.n_patterns; i++) {
         bool is_late = false;
         status = erasure_pattern_is_late(change, builder->patterns[i]->text, &is_late, err);
         builder->patterns[i]->is_late = is_late;
         if (is_late) { /* the log has legacy values, even after the history is compacted */
-            builder->record.key_index = builder->store->apply.applied_index + 1;
+            builder->state.key_index = builder->store->apply.applied_index + 1;
         }
     }
     return status;
@@ -155,16 +155,16 @@ static int classify_patterns(struct erasure_builder *builder, const struct sr_ch
 
 static void schedule(struct erasure_builder *builder, uint64_t now_ms)
 {
-    for (size_t i = 0; i < builder->record.n_hidden; i++) {
-        Strongroom__HiddenSubject *hidden = builder->record.hidden[i];
+    for (size_t i = 0; i < builder->state.n_hidden; i++) {
+        Strongroom__HiddenSubject *hidden = builder->state.hidden[i];
         hidden->due_ms = hidden->due_ms != 0 ? hidden->due_ms : now_ms + hidden->grace_period_ms;
     }
 }
 
 static enum sr_api_error note_member(struct erasure_builder *builder, Strongroom__ErasureMember *member)
 {
-    for (size_t i = 0; i < builder->record.n_members; i++) {
-        if (builder->members[i]->id == member->id && member->destroyed <= builder->record.erasures) {
+    for (size_t i = 0; i < builder->state.n_members; i++) {
+        if (builder->members[i]->id == member->id && member->destroyed <= builder->state.erasures) {
             builder->members[i] = member;
             return SR_API_NONE;
         }
@@ -174,11 +174,11 @@ static enum sr_api_error note_member(struct erasure_builder *builder, Strongroom
 
 static enum sr_api_error note_target(struct erasure_builder *builder, Strongroom__ErasureTarget *target)
 {
-    bool is_possible = target->destroyed <= builder->record.erasures &&
+    bool is_possible = target->destroyed <= builder->state.erasures &&
                        target->settled <= target->destroyed &&
-                       target->key_epoch <= builder->record.key_epoch &&
+                       target->key_epoch <= builder->state.key_epoch &&
                        strlen(target->problem) <= SR_ERASURE_TEXT_BYTES_MAX;
-    for (size_t i = 0; is_possible && i < builder->record.n_targets; i++) {
+    for (size_t i = 0; is_possible && i < builder->state.n_targets; i++) {
         if (strcmp(builder->targets[i]->name, target->name) == 0) {
             builder->targets[i] = target;
             return SR_API_NONE;
@@ -189,15 +189,15 @@ static enum sr_api_error note_target(struct erasure_builder *builder, Strongroom
 
 static enum sr_api_error complete(struct erasure_builder *builder, uint64_t number, uint64_t wall_ms)
 {
-    Strongroom__ErasureRecord *record = &builder->record;
-    if (number <= record->completed || number > builder->holders.everywhere) {
+    Strongroom__ErasureRecord *state = &builder->state;
+    if (number <= state->completed || number > builder->holders.everywhere) {
         return SR_API_ERASURE_INVALID;
     }
-    record->completed = number;
-    record->completed_ms = wall_ms;
-    while (record->n_pending > 0 && record->pending[0]->number <= number) {
-        record->pending++;
-        record->n_pending--;
+    state->completed = number;
+    state->completed_ms = wall_ms;
+    while (state->n_pending > 0 && state->pending[0]->number <= number) {
+        state->pending++;
+        state->n_pending--;
     }
     return SR_API_NONE;
 }
@@ -208,19 +208,19 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
 {
     struct sr_store *store = builder->store;
     struct sr_buf packed = {0};
-    builder->record.epoch++;
+    builder->state.epoch++;
     (void)strongroom__erasure_record__pack(
-        &builder->record,
-        sr_buf_extend(&packed, strongroom__erasure_record__get_packed_size(&builder->record)));
-    struct sr_part *part = sr_part_new((struct sr_bytes){packed.data, packed.size}, NULL);
+        &builder->state,
+        sr_buf_extend(&packed, strongroom__erasure_record__get_packed_size(&builder->state)));
+    struct sr_system_record *system_record = sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     sr_buf_close(&packed);
-    int status = sr_erasure_part_check(store, part, err);
+    int status = sr_erasure_state_check(store, system_record, err);
     if (status != SR_OK) {
-        sr_part_unref(part);
+        sr_system_record_unref(system_record);
         return status;
     }
     store->apply.subjects = sr_subjects_point(store->subjects);
-    return sr_part_install(store, hash, SR_PART_ERASURE, part, err);
+    return sr_system_record_install(store, hash, SR_SYSTEM_ERASURE, system_record, err);
 }
 
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *wanted,
@@ -233,7 +233,7 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
                           "a command of feature level %d, but this node acts at level %u",
                           SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
     }
-    Strongroom__ErasureRecord *old = sr_erasure_unpack(store->parts[SR_PART_ERASURE]);
+    Strongroom__ErasureRecord *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
     struct erasure_builder *builder = builder_of(store, old);
     int status = SR_OK;
     if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
@@ -257,7 +257,7 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
     if (status == SR_OK && *ret_error == SR_API_NONE) {
         status = install(builder, change->hash, err);
     }
-    sr_free(builder->record.hidden);
+    sr_free(builder->state.hidden);
     sr_free(builder);
     sr_erasure_free(old);
     return status;

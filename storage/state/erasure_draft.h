@@ -10,7 +10,7 @@
 /* The next record. It borrows from the last one and from the command. */
 struct erasure_builder {
     struct sr_store *store;
-    Strongroom__ErasureRecord record;
+    Strongroom__ErasureRecord state;
     struct sr_key_holders holders;
     Strongroom__SubjectPattern *patterns[SR_SUBJECT_PATTERNS_MAX];
     Strongroom__SubjectPattern added[SR_SUBJECT_PATTERNS_MAX];
@@ -29,8 +29,8 @@ struct erasure_builder {
 static inline bool erasure_may_advance(const struct erasure_builder *builder,
                                        ProtobufCBinaryData random)
 {
-    return random.len == SR_KEY_BYTES && builder->record.key_epoch < UINT32_MAX &&
-           builder->record.key_epoch == builder->store->apply.subjects.epoch;
+    return random.len == SR_KEY_BYTES && builder->state.key_epoch < UINT32_MAX &&
+           builder->state.key_epoch == builder->store->apply.subjects.epoch;
 }
 
 /* erasure_request.c: execute @wanted, which is an erase, cancel, confirm, or destroy. Ends the
@@ -43,7 +43,7 @@ int erasure_request_apply(struct erasure_builder *builder, struct sr_change chan
 int erasure_pattern_is_late(const struct sr_change *change, const char *text, bool *ret,
                             struct sr_err *err);
 /* Set `compacted` and `has_copies` of @entry, whose subject has the keys of @interval. */
-int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureRecord *record,
+int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureRecord *state,
                         const struct sr_interval *interval, Strongroom__ErasureEntry *entry,
                         struct sr_err *err);
 

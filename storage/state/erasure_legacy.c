@@ -43,14 +43,14 @@ int erasure_pattern_is_late(const struct sr_change *change, const char *text, bo
     return *ret ? SR_OK : has_legacy(change, &interval, INT64_MAX, ret, err);
 }
 
-int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureRecord *record,
+int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureRecord *state,
                         const struct sr_interval *interval, Strongroom__ErasureEntry *entry,
                         struct sr_err *err)
 {
     const Strongroom__SubjectPattern *pattern = NULL;
-    for (size_t i = 0; i < record->n_patterns; i++) {
-        if (sr_subject_size(record->patterns[i]->text, interval->begin) > 0) {
-            pattern = record->patterns[i];
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (sr_subject_size(state->patterns[i]->text, interval->begin) > 0) {
+            pattern = state->patterns[i];
         }
     }
     if (pattern == NULL || !pattern->is_late) {

@@ -20,94 +20,94 @@
 
 enum { PENDING, PROBLEMS }; /* the facts of the part */
 
-static bool is_possible(const Strongroom__ErasureRecord *record)
+static bool is_possible(const Strongroom__ErasureRecord *state)
 {
-    for (size_t i = 0; i < record->n_patterns; i++) {
-        if (!sr_subject_pattern_is_valid(record->patterns[i]->text)) {
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (!sr_subject_pattern_is_valid(state->patterns[i]->text)) {
             return false;
         }
     }
-    for (size_t i = 0; i < record->n_hidden; i++) {
-        struct sr_bytes subject = sr_bytes_from(record->hidden[i]->subject);
-        if (subject.size == 0 || subject.size > SR_KEY_BYTES_MAX || record->hidden_epoch == 0 ||
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        struct sr_bytes subject = sr_bytes_from(state->hidden[i]->subject);
+        if (subject.size == 0 || subject.size > SR_KEY_BYTES_MAX || state->hidden_epoch == 0 ||
             (i > 0 &&
-             sr_bytes_compare(sr_bytes_from(record->hidden[i - 1]->subject), subject) >= 0)) {
+             sr_bytes_compare(sr_bytes_from(state->hidden[i - 1]->subject), subject) >= 0)) {
             return false;
         }
     }
-    return record->epoch > 0 && record->epoch < INT64_MAX && record->key_epoch > 0 &&
-           record->completed <= record->erasures && record->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
-           record->n_pending <= SR_ERASURES_LISTED_MAX &&
-           record->n_members + record->n_targets <= SR_KEY_HOLDERS_MAX &&
-           record->n_former_clusters <= SR_FORMER_CLUSTERS_MAX;
+    return state->epoch > 0 && state->epoch < INT64_MAX && state->key_epoch > 0 &&
+           state->completed <= state->erasures && state->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
+           state->n_pending <= SR_ERASURES_LISTED_MAX &&
+           state->n_members + state->n_targets <= SR_KEY_HOLDERS_MAX &&
+           state->n_former_clusters <= SR_FORMER_CLUSTERS_MAX;
 }
 
-static struct sr_hidden *list_hidden(const Strongroom__ErasureRecord *record)
+static struct sr_hidden *list_hidden(const Strongroom__ErasureRecord *state)
 {
-    size_t size = sizeof(struct sr_hidden) + record->n_hidden * sizeof(struct sr_hidden_subject);
-    for (size_t i = 0; i < record->n_hidden; i++) {
-        size += record->hidden[i]->subject.len;
+    size_t size = sizeof(struct sr_hidden) + state->n_hidden * sizeof(struct sr_hidden_subject);
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        size += state->hidden[i]->subject.len;
     }
     struct sr_hidden *hidden = sr_alloc(size);
-    uint8_t *bytes = (uint8_t *)&hidden->list[record->n_hidden];
-    hidden->epoch = record->hidden_epoch;
-    hidden->count = record->n_hidden;
-    for (size_t i = 0; i < record->n_hidden; i++) {
-        ProtobufCBinaryData subject = record->hidden[i]->subject;
+    uint8_t *bytes = (uint8_t *)&hidden->list[state->n_hidden];
+    hidden->epoch = state->hidden_epoch;
+    hidden->count = state->n_hidden;
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        ProtobufCBinaryData subject = state->hidden[i]->subject;
         memcpy(bytes, subject.data, subject.len);
         hidden->list[i] =
-            (struct sr_hidden_subject){{bytes, subject.len}, record->hidden[i]->revision};
+            (struct sr_hidden_subject){{bytes, subject.len}, state->hidden[i]->revision};
         bytes += subject.len;
     }
     return hidden;
 }
 
-int sr_erasure_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
     (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, (size_t)SR_UNPACK_BYTES_MAX);
-    const Strongroom__ErasureRecord *record =
+    const Strongroom__ErasureRecord *state =
         (const Strongroom__ErasureRecord *)sr_message_unpack_known(
-            &strongroom__erasure_record__descriptor, &arena, part->packed, part->size, NULL);
-    part->epoch = record != NULL && is_possible(record) ? record->epoch : 0;
-    if (part->epoch > 0) {
-        part->hidden = record->hidden_epoch > 0 ? list_hidden(record) : NULL;
-        part->facts[PENDING] = (unsigned)(record->erasures - record->completed);
-        for (size_t i = 0; i < record->n_targets; i++) {
-            part->facts[PROBLEMS] += record->targets[i]->problem[0] != 0;
+            &strongroom__erasure_record__descriptor, &arena, system_record->packed, system_record->size, NULL);
+    system_record->epoch = state != NULL && is_possible(state) ? state->epoch : 0;
+    if (system_record->epoch > 0) {
+        system_record->hidden = state->hidden_epoch > 0 ? list_hidden(state) : NULL;
+        system_record->cached[PENDING] = (unsigned)(state->erasures - state->completed);
+        for (size_t i = 0; i < state->n_targets; i++) {
+            system_record->cached[PROBLEMS] += state->targets[i]->problem[0] != 0;
         }
     }
     sr_arena_close(&arena);
-    return part->epoch > 0 ? SR_OK
+    return system_record->epoch > 0 ? SR_OK
                            : sr_err_set(err, SR_CORRUPT, "the record of erasures: malformed");
 }
 
-void sr_erasure_part_published(struct sr_store *store, const struct sr_part *part)
+void sr_erasure_state_published(struct sr_store *store, const struct sr_system_record *system_record)
 {
     sr_gauge_set(&store->metrics.hidden_subjects,
-                 part->hidden == NULL ? 0 : (int64_t)part->hidden->count);
-    sr_gauge_set(&store->metrics.erasures_pending, part->facts[PENDING]);
-    sr_gauge_set(&store->metrics.erasure_problems, part->facts[PROBLEMS]);
+                 system_record->hidden == NULL ? 0 : (int64_t)system_record->hidden->count);
+    sr_gauge_set(&store->metrics.erasures_pending, system_record->cached[PENDING]);
+    sr_gauge_set(&store->metrics.erasure_problems, system_record->cached[PROBLEMS]);
 }
 
-static void *unpack(const ProtobufCMessageDescriptor *descriptor, const struct sr_part *part)
+static void *unpack(const ProtobufCMessageDescriptor *descriptor, const struct sr_system_record *system_record)
 {
-    void *record = part == NULL
+    void *state = system_record == NULL
                        ? protobuf_c_message_unpack(descriptor, NULL, 0, NULL)
-                       : protobuf_c_message_unpack(descriptor, NULL, part->size, part->packed);
-    sr_check(record != NULL);
-    return record;
+                       : protobuf_c_message_unpack(descriptor, NULL, system_record->size, system_record->packed);
+    sr_check(state != NULL);
+    return state;
 }
 
-Strongroom__ErasureRecord *sr_erasure_unpack(const struct sr_part *part)
+Strongroom__ErasureRecord *sr_erasure_unpack(const struct sr_system_record *system_record)
 {
-    return unpack(&strongroom__erasure_record__descriptor, part);
+    return unpack(&strongroom__erasure_record__descriptor, system_record);
 }
 
-void sr_erasure_free(Strongroom__ErasureRecord *record)
+void sr_erasure_free(Strongroom__ErasureRecord *state)
 {
-    strongroom__erasure_record__free_unpacked(record, NULL);
+    strongroom__erasure_record__free_unpacked(state, NULL);
 }
 
 Strongroom__ErasureRecord *sr_store_erasure_at(struct sr_store *store,
@@ -115,13 +115,13 @@ Strongroom__ErasureRecord *sr_store_erasure_at(struct sr_store *store,
                                                uint64_t *ret_index)
 {
     pthread_mutex_lock(&store->mutex);
-    struct sr_part *part = sr_part_ref(store->parts_published[SR_PART_ERASURE]);
+    struct sr_system_record *system_record = sr_system_record_ref(store->published_records[SR_SYSTEM_ERASURE]);
     *ret_point = store->published.subjects;
     *ret_index = store->published.applied_index;
     pthread_mutex_unlock(&store->mutex);
-    Strongroom__ErasureRecord *record = sr_erasure_unpack(part);
-    sr_part_unref(part);
-    return record;
+    Strongroom__ErasureRecord *state = sr_erasure_unpack(system_record);
+    sr_system_record_unref(system_record);
+    return state;
 }
 
 Strongroom__ErasureRecord *sr_store_erasure(struct sr_store *store)
@@ -131,9 +131,9 @@ Strongroom__ErasureRecord *sr_store_erasure(struct sr_store *store)
     return sr_store_erasure_at(store, &point, &index);
 }
 
-bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureRecord *record)
+bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureRecord *state)
 {
-    return record->epoch > 0 && record->cluster_id != store->options.cluster_id;
+    return state->epoch > 0 && state->cluster_id != store->options.cluster_id;
 }
 
 bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision)
@@ -143,31 +143,31 @@ bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision)
 
 /* ---- Patterns ---- */
 
-bool sr_erasure_has_pattern(const Strongroom__ErasureRecord *record, const char *text)
+bool sr_erasure_has_pattern(const Strongroom__ErasureRecord *state, const char *text)
 {
-    for (size_t i = 0; i < record->n_patterns; i++) {
-        if (strcmp(record->patterns[i]->text, text) == 0) {
+    for (size_t i = 0; i < state->n_patterns; i++) {
+        if (strcmp(state->patterns[i]->text, text) == 0) {
             return true;
         }
     }
     return false;
 }
 
-void sr_subject_patterns_take(struct sr_subject_patterns *patterns, const struct sr_part *part)
+void sr_subject_patterns_take(struct sr_subject_patterns *patterns, const struct sr_system_record *system_record)
 {
-    if (part == NULL || part->epoch == patterns->epoch) {
+    if (system_record == NULL || system_record->epoch == patterns->epoch) {
         return;
     }
-    Strongroom__ErasureRecord *record = sr_erasure_unpack(part);
-    patterns->epoch = record->epoch;
-    patterns->key_epoch = record->key_epoch;
-    patterns->count = record->n_patterns;
-    for (size_t i = 0; i < record->n_patterns; i++) {
+    Strongroom__ErasureRecord *state = sr_erasure_unpack(system_record);
+    patterns->epoch = state->epoch;
+    patterns->key_epoch = state->key_epoch;
+    patterns->count = state->n_patterns;
+    for (size_t i = 0; i < state->n_patterns; i++) {
         (void)snprintf(patterns->list[i].text, sizeof(patterns->list[i].text), "%s",
-                       record->patterns[i]->text);
-        patterns->list[i].key_epoch = record->patterns[i]->key_epoch;
+                       state->patterns[i]->text);
+        patterns->list[i].key_epoch = state->patterns[i]->key_epoch;
     }
-    sr_erasure_free(record);
+    sr_erasure_free(state);
 }
 
 size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, struct sr_bytes key,
@@ -184,25 +184,25 @@ size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, str
 
 /* ---- Who holds keys ---- */
 
-const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureRecord *record,
+const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureRecord *state,
                                                    uint64_t id)
 {
     static const Strongroom__ErasureMember none = STRONGROOM__ERASURE_MEMBER__INIT;
-    for (size_t i = 0; i < record->n_members; i++) {
-        if (record->members[i]->id == id) {
-            return record->members[i];
+    for (size_t i = 0; i < state->n_members; i++) {
+        if (state->members[i]->id == id) {
+            return state->members[i];
         }
     }
     return &none;
 }
 
-const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureRecord *record,
+const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureRecord *state,
                                                    const char *name)
 {
     static const Strongroom__ErasureTarget none = STRONGROOM__ERASURE_TARGET__INIT;
-    for (size_t i = 0; i < record->n_targets; i++) {
-        if (strcmp(record->targets[i]->name, name) == 0) {
-            return record->targets[i];
+    for (size_t i = 0; i < state->n_targets; i++) {
+        if (strcmp(state->targets[i]->name, name) == 0) {
+            return state->targets[i];
         }
     }
     return &none;
@@ -219,22 +219,22 @@ static void add_holder(struct sr_key_holders *holders, const char *name, uint64_
     }
 }
 
-void sr_erasure_holders_of(const struct sr_part *cluster, const struct sr_part *backups,
-                           const Strongroom__ErasureRecord *record, struct sr_key_holders *ret)
+void sr_erasure_holders_of(const struct sr_system_record *cluster, const struct sr_system_record *backups,
+                           const Strongroom__ErasureRecord *state, struct sr_key_holders *ret)
 {
     Strongroom__ClusterRecord *members = unpack(&strongroom__cluster_record__descriptor, cluster);
     Strongroom__OffsiteRecord *catalog = unpack(&strongroom__offsite_record__descriptor, backups);
     ret->count = 0;
-    ret->everywhere = members->n_members > 0 ? record->erasures : 0;
+    ret->everywhere = members->n_members > 0 ? state->erasures : 0;
     for (size_t i = 0; i < members->n_members; i++) {
         const Strongroom__MemberRecord *member = members->members[i];
-        uint64_t destroyed = sr_erasure_member(record, member->id)->destroyed;
+        uint64_t destroyed = sr_erasure_member(state, member->id)->destroyed;
         add_holder(ret, member->name, member->id, destroyed, destroyed);
     }
     ret->on_members = ret->everywhere;
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__OffsiteChain *chain = catalog->chain[i];
-        const Strongroom__ErasureTarget *target = sr_erasure_target(record, chain->target);
+        const Strongroom__ErasureTarget *target = sr_erasure_target(state, chain->target);
         if (chain->kind == SR_ARCHIVE_FULL) {
             add_holder(ret, chain->target, 0, target->destroyed, target->settled);
         }
@@ -243,12 +243,12 @@ void sr_erasure_holders_of(const struct sr_part *cluster, const struct sr_part *
     strongroom__offsite_record__free_unpacked(catalog, NULL);
 }
 
-void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureRecord *record,
+void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureRecord *state,
                         struct sr_key_holders *ret)
 {
-    struct sr_part *cluster = sr_part_published(store, SR_PART_CLUSTER);
-    struct sr_part *backups = sr_part_published(store, SR_PART_BACKUPS);
-    sr_erasure_holders_of(cluster, backups, record, ret);
-    sr_part_unref(cluster);
-    sr_part_unref(backups);
+    struct sr_system_record *cluster = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
+    struct sr_system_record *backups = sr_system_record_published(store, SR_SYSTEM_CATALOG);
+    sr_erasure_holders_of(cluster, backups, state, ret);
+    sr_system_record_unref(cluster);
+    sr_system_record_unref(backups);
 }

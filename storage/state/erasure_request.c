@@ -32,7 +32,7 @@ struct step {
 /* Validate the command, and locate its subject. */
 static enum sr_api_error prepare(struct step *step)
 {
-    const Strongroom__ErasureRecord *record = &step->builder->record;
+    const Strongroom__ErasureRecord *state = &step->builder->state;
     const Strongroom__ErasureErase *wanted = step->wanted;
     struct sr_bytes subject = sr_bytes_from(wanted->subject);
     if (subject.size == 0 ||
@@ -45,8 +45,8 @@ static enum sr_api_error prepare(struct step *step)
     memcpy(step->end, subject.data, subject.size);
     step->end[subject.size - 1] = '/' + 1;
     step->keys = (struct sr_interval){subject, {step->end, subject.size}};
-    for (; step->position < record->n_hidden; step->position++) {
-        Strongroom__HiddenSubject *hidden = record->hidden[step->position];
+    for (; step->position < state->n_hidden; step->position++) {
+        Strongroom__HiddenSubject *hidden = state->hidden[step->position];
         int order = sr_bytes_compare(sr_bytes_from(hidden->subject), subject);
         if (order >= 0) {
             step->hidden = order == 0 ? hidden : NULL;
@@ -65,16 +65,16 @@ static void reply_with(const struct step *step, unsigned field, const ProtobufCM
             message, sr_buf_extend(buf, protobuf_c_message_get_packed_size(message)));
         sr_response_end(buf, content);
         sr_response_number(buf, SR_RESPONSE_NUMBER(RESPONSE_KEY_EPOCH),
-                           step->builder->record.hidden_epoch);
+                           step->builder->state.hidden_epoch);
     }
 }
 
 static void remove_hidden(struct step *step)
 {
-    Strongroom__ErasureRecord *record = &step->builder->record;
-    record->n_hidden--;
-    for (size_t i = step->position; i < record->n_hidden; i++) {
-        record->hidden[i] = record->hidden[i + 1];
+    Strongroom__ErasureRecord *state = &step->builder->state;
+    state->n_hidden--;
+    for (size_t i = step->position; i < state->n_hidden; i++) {
+        state->hidden[i] = state->hidden[i + 1];
     }
 }
 
@@ -84,11 +84,11 @@ static void remove_hidden(struct step *step)
  * otherwise a put (feed.c). */
 static int announce(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
 {
-    Strongroom__ErasureRecord *record = &step->builder->record;
+    Strongroom__ErasureRecord *state = &step->builder->state;
     int status = sr_change_rewrite(&step->change, &step->keys, err);
     hidden->records = step->change.events;
     hidden->revision = sr_change_revision(&step->change);
-    record->hidden_epoch = ++record->key_epoch;
+    state->hidden_epoch = ++state->key_epoch;
     sr_subjects_advance(step->builder->store->subjects, step->wanted->random.data);
     reply_with(step, RESPONSE_HIDDEN, &hidden->base);
     return status == SR_OK ? sr_change_end(&step->change, err) : status;
@@ -96,10 +96,10 @@ static int announce(struct step *step, Strongroom__HiddenSubject *hidden, struct
 
 static int check_limits(struct step *step, struct sr_err *err)
 {
-    const Strongroom__ErasureRecord *record = &step->builder->record;
+    const Strongroom__ErasureRecord *state = &step->builder->state;
     size_t list_bytes = 0;
-    for (size_t i = 0; i < record->n_hidden; i++) {
-        list_bytes += strongroom__hidden_subject__get_packed_size(record->hidden[i]);
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        list_bytes += strongroom__hidden_subject__get_packed_size(state->hidden[i]);
     }
     if (list_bytes >= SR_HIDDEN_LIST_BYTES_MAX) {
         step->error = SR_API_TOO_MANY_HIDDEN;
@@ -121,7 +121,7 @@ static int check_limits(struct step *step, struct sr_err *err)
 
 static int hide(struct step *step, struct sr_err *err)
 {
-    Strongroom__ErasureRecord *record = &step->builder->record;
+    Strongroom__ErasureRecord *state = &step->builder->state;
     Strongroom__HiddenSubject *request = &step->builder->request;
     if (step->hidden != NULL) { /* the first request keeps its requester and its due date */
         reply_with(step, RESPONSE_HIDDEN, &step->hidden->base);
@@ -137,10 +137,10 @@ static int hide(struct step *step, struct sr_err *err)
     request->requester = step->wanted->requester;
     request->grace_period_ms = step->wanted->grace_period_ms;
     request->due_ms = step->wanted->checked_ms + request->grace_period_ms;
-    for (size_t i = record->n_hidden++; i > step->position; i--) {
-        record->hidden[i] = record->hidden[i - 1];
+    for (size_t i = state->n_hidden++; i > step->position; i--) {
+        state->hidden[i] = state->hidden[i - 1];
     }
-    record->hidden[step->position] = request;
+    state->hidden[step->position] = request;
     sr_count(&step->builder->store->metrics.erasure_requests, 1);
     return announce(step, request, err);
 }
@@ -172,29 +172,29 @@ static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entr
     builder->legacy.index = builder->store->apply.applied_index + 1;
     builder->legacy.revision = entry->revision;
     builder->legacy.time_ms = step->wall_ms;
-    builder->record.legacy = &builder->legacy;
-    builder->record.last_compacted = entry->number;
+    builder->state.legacy = &builder->legacy;
+    builder->state.last_compacted = entry->number;
     if (!entry->compacted) { /* an earlier compaction may not have removed them yet */
-        builder->record.compacted_revision = step->change.compact_revision;
+        builder->state.compacted_revision = step->change.compact_revision;
         return SR_OK;
     }
-    builder->record.compacted_revision = entry->revision;
-    builder->record.key_index = builder->legacy.index;
+    builder->state.compacted_revision = entry->revision;
+    builder->state.key_index = builder->legacy.index;
     return sr_compact(builder->store, step->change.hash, entry->revision, err);
 }
 
 static int destroy(struct step *step, struct sr_err *err)
 {
     struct erasure_builder *builder = step->builder;
-    Strongroom__ErasureRecord *record = &builder->record;
+    Strongroom__ErasureRecord *state = &builder->state;
     Strongroom__ErasureEntry *entry = &builder->entry;
     struct sr_subject subject =
         sr_subject_named(sr_view_cipher(step->change.view), step->keys.begin);
     strongroom__erasure_entry__init(entry);
-    entry->number = ++record->erasures;
+    entry->number = ++state->erasures;
     entry->subject = step->wanted->subject;
     entry->time_ms = step->wall_ms;
-    int status = erasure_find_legacy(&step->change, record, &step->keys, entry, err);
+    int status = erasure_find_legacy(&step->change, state, &step->keys, entry, err);
     status = status == SR_OK ? delete_records(step, entry, err) : status;
     status = status == SR_OK ? remove_legacy(step, entry, err) : status;
     if (status != SR_OK) {
@@ -207,9 +207,9 @@ static int destroy(struct step *step, struct sr_err *err)
     }
     entry->had_key =
         sr_subjects_erase(builder->store->subjects, subject.id, step->wanted->random.data);
-    record->key_epoch++;
-    if (record->n_pending < SR_ERASURES_LISTED_MAX) {
-        builder->pending[record->n_pending++] = entry;
+    state->key_epoch++;
+    if (state->n_pending < SR_ERASURES_LISTED_MAX) {
+        builder->pending[state->n_pending++] = entry;
     }
     reply_with(step, RESPONSE_ERASURE, &entry->base);
     return SR_OK;

@@ -144,12 +144,12 @@ static size_t body_limit(const struct sr_applying *applying, bool wanted)
 static int check_caller(struct sr_store *store, const Strongroom__Command *command,
                         enum sr_api_error *ret_error, struct sr_err *err)
 {
-    const struct sr_part *users = store->parts[SR_PART_USERS];
+    const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
     struct sr_access *access = store->applying->access;
-    if (users == NULL || users->facts[SR_USERS_ENABLED] == 0) {
+    if (users == NULL || users->cached[SR_USERS_ENABLED] == 0) {
         return SR_OK;
     }
-    (void)sr_access_take(access, store->parts[SR_PART_USERS], NULL);
+    (void)sr_access_take(access, store->system_records[SR_SYSTEM_USERS], NULL);
     *ret_error = sr_access_authorize(access, command);
     return *ret_error == SR_API_NONE ? sr_lease_access(store, access, command, ret_error, err)
                                      : SR_OK;
@@ -168,10 +168,10 @@ static int find_original_result(struct sr_store *store, const Strongroom__Comman
     if (status != SR_NOT_FOUND || command->user == NULL || *command->user->user == 0) {
         return status;
     }
-    const struct sr_part *cluster = store->parts[SR_PART_CLUSTER];
+    const struct sr_system_record *cluster = store->system_records[SR_SYSTEM_MEMBERSHIP];
     struct sr_request_name user_name = {0};
     status = sr_request_name(command, command->user->user, &user_name, err);
-    if (cluster != NULL && cluster->facts[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
+    if (cluster != NULL && cluster->cached[SR_CLUSTER_LEVEL] >= SR_FEATURE_LEVEL_AUDIT) {
         *ret_name = user_name;
     }
     return status == SR_OK ? sr_requests_find(store, &user_name, command->request_digest, outcome, err)

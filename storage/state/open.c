@@ -50,7 +50,7 @@ static int load(struct sr_store *store, struct sr_err *err)
         status = sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
     }
     if (status == SR_OK) {
-        status = sr_parts_load(store, txn, err);
+        status = sr_system_records_load(store, txn, err);
     }
     if (status == SR_OK) {
         status = sr_subject_file_load(store, txn, err);
@@ -94,7 +94,7 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
     int status;
 
     set_options(store, options);
-    store->part_rows = sr_part_rows;
+    store->record_types = sr_system_record_types;
     pthread_mutex_init(&store->mutex, NULL);
     pthread_cond_init(&store->removed, NULL);
     sr_random_bytes(store->hash_key, sizeof(store->hash_key));
@@ -137,7 +137,7 @@ static void drop_memtable(struct sr_memtable *memtable)
     sr_requests_release(memtable->remembered);
     memtable->remembered = NULL;
     sr_lease_changes_free(memtable->leases);
-    sr_parts_drop(memtable->parts);
+    sr_system_records_unref(memtable->system_records);
     sr_memtable_unref(memtable);
 }
 
@@ -161,9 +161,9 @@ void sr_store_close(struct sr_store *store)
     sr_requests_free(store->requests);
     sr_leases_free(store->leases);
     sr_subjects_free(store->subjects);
-    sr_parts_drop(store->parts);
-    sr_parts_drop(store->parts_published);
-    sr_parts_drop(store->parts_durable);
+    sr_system_records_unref(store->system_records);
+    sr_system_records_unref(store->published_records);
+    sr_system_records_unref(store->durable_records);
     sr_decryptor_close(&store->decryptor);
     sr_lmdb_close(&store->lmdb);
     pthread_cond_destroy(&store->removed);

@@ -7,6 +7,6 @@
 
 #include "storage/mvcc/part.h"
 
-extern const struct sr_part_row sr_part_rows[SR_PARTS];
+extern const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS];
 
 #endif

@@ -12,65 +12,65 @@
 #define TIME_MS_MAX (UINT64_C(1) << 46)
 #define RATIO_BITS  17
 
-static size_t count_samples(const struct sr_part *part)
+static size_t count_samples(const struct sr_system_record *record)
 {
-    return part == NULL ? 0 : (part->size - EPOCH_BYTES) / SAMPLE_BYTES;
+    return record == NULL ? 0 : (record->size - EPOCH_BYTES) / SAMPLE_BYTES;
 }
 
-static uint64_t time_of(const struct sr_part *part, size_t i)
+static uint64_t time_of(const struct sr_system_record *record, size_t i)
 {
-    return sr_get_u64(part->packed + EPOCH_BYTES + i * SAMPLE_BYTES);
+    return sr_get_u64(record->packed + EPOCH_BYTES + i * SAMPLE_BYTES);
 }
 
-static int64_t revision_of(const struct sr_part *part, size_t i)
+static int64_t revision_of(const struct sr_system_record *record, size_t i)
 {
-    return (int64_t)sr_get_u64(part->packed + EPOCH_BYTES + i * SAMPLE_BYTES + sizeof(uint64_t));
+    return (int64_t)sr_get_u64(record->packed + EPOCH_BYTES + i * SAMPLE_BYTES + sizeof(uint64_t));
 }
 
 int64_t sr_revision_at_time(struct sr_store *store, uint64_t time_ms)
 {
-    struct sr_part *part = sr_part_published(store, SR_PART_REVISION_TIMES);
-    size_t count = count_samples(part);
-    while (count > 0 && time_of(part, count - 1) > time_ms) {
+    struct sr_system_record *record = sr_system_record_published(store, SR_SYSTEM_REVISION_TIMES);
+    size_t count = count_samples(record);
+    while (count > 0 && time_of(record, count - 1) > time_ms) {
         count--;
     }
-    int64_t revision = count == 0 ? 0 : revision_of(part, count - 1);
-    sr_part_unref(part);
+    int64_t revision = count == 0 ? 0 : revision_of(record, count - 1);
+    sr_system_record_unref(record);
     return revision;
 }
 
-/* Whether a sample may follow the first @count samples of @part. */
-static bool may_follow(const struct sr_part *part, size_t count, uint64_t time_ms, int64_t revision)
+/* Whether a sample may follow the first @count samples of @record. */
+static bool may_follow(const struct sr_system_record *record, size_t count, uint64_t time_ms, int64_t revision)
 {
     return time_ms < TIME_MS_MAX && revision > 0 &&
            (count == 0 ||
-            (time_ms > time_of(part, count - 1) && revision > revision_of(part, count - 1)));
+            (time_ms > time_of(record, count - 1) && revision > revision_of(record, count - 1)));
 }
 
-int sr_revision_times_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+int sr_revision_times_check(const struct sr_store *store, struct sr_system_record *record, struct sr_err *err)
 {
     (void)store;
-    bool is_valid = part->size > EPOCH_BYTES && (part->size - EPOCH_BYTES) % SAMPLE_BYTES == 0 &&
-                    count_samples(part) <= SR_REVISION_TIMES_MAX && sr_get_u64(part->packed) > 0 &&
-                    sr_get_u64(part->packed) <= INT64_MAX;
-    for (size_t i = 0; is_valid && i < count_samples(part); i++) {
-        is_valid = may_follow(part, i, time_of(part, i), revision_of(part, i));
+    bool is_valid = record->size > EPOCH_BYTES && (record->size - EPOCH_BYTES) % SAMPLE_BYTES == 0 &&
+                    count_samples(record) <= SR_REVISION_TIMES_MAX && sr_get_u64(record->packed) > 0 &&
+                    sr_get_u64(record->packed) <= INT64_MAX;
+    for (size_t i = 0; is_valid && i < count_samples(record); i++) {
+        is_valid = may_follow(record, i, time_of(record, i), revision_of(record, i));
     }
     if (!is_valid) {
         return sr_err_set(err, SR_CORRUPT, "revision times: malformed");
     }
-    part->epoch = sr_get_u64(part->packed);
+    record->epoch = sr_get_u64(record->packed);
     return SR_OK;
 }
 
 /* The inner sample whose removal leaves the smallest gap, relative to its age at @now_ms. */
-static size_t least_useful(const struct sr_part *part, uint64_t now_ms)
+static size_t least_useful(const struct sr_system_record *record, uint64_t now_ms)
 {
     size_t best = 1;
     uint64_t best_ratio = UINT64_MAX;
-    for (size_t i = 1; i + 1 < count_samples(part); i++) {
-        uint64_t before_ms = time_of(part, i - 1);
-        uint64_t ratio = ((time_of(part, i + 1) - before_ms) << RATIO_BITS) / (now_ms - before_ms);
+    for (size_t i = 1; i + 1 < count_samples(record); i++) {
+        uint64_t before_ms = time_of(record, i - 1);
+        uint64_t ratio = ((time_of(record, i + 1) - before_ms) << RATIO_BITS) / (now_ms - before_ms);
         if (ratio < best_ratio) {
             best = i;
             best_ratio = ratio;
@@ -82,7 +82,7 @@ static size_t least_useful(const struct sr_part *part, uint64_t now_ms)
 int sr_revision_times_apply(struct sr_store *store, struct sr_statehash *hash,
                             const Strongroom__RevisionTime *sample, struct sr_err *err)
 {
-    const struct sr_part *old = store->parts[SR_PART_REVISION_TIMES];
+    const struct sr_system_record *old = store->system_records[SR_SYSTEM_REVISION_TIMES];
     size_t count = count_samples(old);
     size_t first = 0;
     while (first < count && revision_of(old, first) < store->apply.compact_revision) {
@@ -104,8 +104,8 @@ int sr_revision_times_apply(struct sr_store *store, struct sr_statehash *hash,
     }
     sr_buf_append_u64(&packed, sample->time_ms);
     sr_buf_append_u64(&packed, (uint64_t)sample->revision);
-    struct sr_part *next = sr_part_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    struct sr_system_record *next = sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     sr_buf_close(&packed);
     next->epoch = epoch;
-    return sr_part_install(store, hash, SR_PART_REVISION_TIMES, next, err);
+    return sr_system_record_install(store, hash, SR_SYSTEM_REVISION_TIMES, next, err);
 }

@@ -26,7 +26,7 @@ int64_t sr_revision_at_time(struct sr_store *store, uint64_t time_ms);
 int sr_revision_times_apply(struct sr_store *store, struct sr_statehash *hash,
                             const Strongroom__RevisionTime *sample, struct sr_err *err);
 
-/* See struct sr_part_row. */
-int sr_revision_times_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err);
+/* See struct sr_system_record_type. */
+int sr_revision_times_check(const struct sr_store *store, struct sr_system_record *record, struct sr_err *err);
 
 #endif

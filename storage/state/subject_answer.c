@@ -39,7 +39,7 @@ static bool join_keys(struct sr_store *store, struct sr_reader *reader,
 static bool lists_hidden(struct sr_store *store, struct sr_reader reader)
 {
     enum { ITEM_BYTES = SR_SUBJECT_ID_BYTES + 4 };
-    const struct sr_part *erasure = store->parts[SR_PART_ERASURE];
+    const struct sr_system_record *erasure = store->system_records[SR_SYSTEM_ERASURE];
     const struct sr_hidden *hidden = erasure == NULL ? NULL : erasure->hidden;
     (void)sr_read_u8(&reader);
     struct sr_bytes items = sr_read_bytes(&reader, (size_t)sr_read_u16(&reader) * ITEM_BYTES);

@@ -146,10 +146,10 @@ enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryp
                                           size_t count)
 {
     /* The epoch is taken before any key. If apply is still in it, no key has changed. */
-    if (atomic_load(&encryptor->store->part_epochs[SR_PART_ERASURE]) != encryptor->patterns.epoch) {
-        struct sr_part *part = sr_part_published(encryptor->store, SR_PART_ERASURE);
-        sr_subject_patterns_take(&encryptor->patterns, part);
-        sr_part_unref(part);
+    if (atomic_load(&encryptor->store->record_epochs[SR_SYSTEM_ERASURE]) != encryptor->patterns.epoch) {
+        struct sr_system_record *system_record = sr_system_record_published(encryptor->store, SR_SYSTEM_ERASURE);
+        sr_subject_patterns_take(&encryptor->patterns, system_record);
+        sr_system_record_unref(system_record);
     }
     if (encryptor->patterns.count + count == 0) {
         return SR_API_NONE;
@@ -181,7 +181,7 @@ static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBi
     struct admission *admission = arg;
     struct sr_store *store = admission->store;
     struct sr_bytes encrypted = sr_bytes_from(*value);
-    if (is_put && sr_hidden_find(store->parts[SR_PART_ERASURE], key) != NULL) {
+    if (is_put && sr_hidden_find(store->system_records[SR_SYSTEM_ERASURE], key) != NULL) {
         return SR_API_SUBJECT_HIDDEN;
     }
     size_t size =
@@ -217,7 +217,7 @@ enum sr_api_error sr_subject_command_admit(struct sr_store *store,
                                            const Strongroom__Command *command)
 {
     struct admission admission = {store, patterns, command, store->apply.subjects.rows};
-    sr_subject_patterns_take(patterns, store->parts[SR_PART_ERASURE]);
+    sr_subject_patterns_take(patterns, store->system_records[SR_SYSTEM_ERASURE]);
     return patterns->count == 0
                ? SR_API_NONE
                : walk_command((struct walk){.visit = admit_value, .arg = &admission}, command);

@@ -21,7 +21,7 @@
 #define SR_SESSION_TOKEN_BYTES 32     /* SHA-256 of a token */
 
 struct sr_access;
-struct sr_part;
+struct sr_system_record;
 
 enum sr_right { SR_RIGHT_READ, SR_RIGHT_WRITE };
 
@@ -30,12 +30,12 @@ void sr_access_free(struct sr_access *access); /* NULL is fine */
 /* Take over what @store has published. Returns whether users, roles or permissions have changed. */
 bool sr_access_catch_up(struct sr_access *access, struct sr_store *store);
 /* The same with these versions. They may be NULL, and must be valid. */
-bool sr_access_take(struct sr_access *access, struct sr_part *users, struct sr_part *sessions);
+bool sr_access_take(struct sr_access *access, struct sr_system_record *users, struct sr_system_record *sessions);
 
 /* What the functions below return is valid until the next call of the two above. */
 
 /* The whole record. It is empty before there are users, and its revision is 1. */
-const Strongroom__UsersRecord *sr_access_record(const struct sr_access *access);
+const Strongroom__UsersRecord *sr_access_auth_state(const struct sr_access *access);
 /* NULL: there is none. */
 const Strongroom__UserRecord *sr_access_user(const struct sr_access *access, const char *name);
 const Strongroom__RoleRecord *sr_access_role(const struct sr_access *access, const char *name);

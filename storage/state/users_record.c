@@ -13,13 +13,13 @@
 #include "proto/message.h"
 #include "storage/state/users_change.h"
 
-/* Unpack the record of @part into @arena. NULL: it is no such record. Without a part, the record is
+/* Unpack the record of @system_record into @arena. NULL: it is no such record. Without a part, the record is
  * empty. */
 static void *unpack_record(struct sr_arena *arena, const ProtobufCMessageDescriptor *descriptor,
-                           const struct sr_part *part)
+                           const struct sr_system_record *system_record)
 {
     struct sr_bytes packed =
-        part == NULL ? sr_bytes_of("") : (struct sr_bytes){part->packed, part->size};
+        system_record == NULL ? sr_bytes_of("") : (struct sr_bytes){system_record->packed, system_record->size};
     return sr_message_unpack_known(descriptor, arena, packed.data, packed.size, NULL);
 }
 
@@ -51,36 +51,36 @@ static bool is_sessions_record(const Strongroom__SessionsRecord *record)
     return record->epoch > 0;
 }
 
-int sr_users_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+int sr_users_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
     (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__UsersRecord *record =
-        unpack_record(&arena, &strongroom__users_record__descriptor, part);
+        unpack_record(&arena, &strongroom__users_record__descriptor, system_record);
     int status = SR_OK;
     if (record == NULL || !is_users_record(record)) {
         status = sr_err_set(err, SR_CORRUPT, "the record of users and roles: malformed");
     } else {
-        part->epoch = record->epoch;
-        part->facts[SR_USERS_ENABLED] = (unsigned)record->enabled;
+        system_record->epoch = record->epoch;
+        system_record->cached[SR_USERS_ENABLED] = (unsigned)record->enabled;
     }
     sr_arena_close(&arena);
     return status;
 }
 
-int sr_sessions_part_check(const struct sr_store *store, struct sr_part *part, struct sr_err *err)
+int sr_sessions_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
     (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__SessionsRecord *record =
-        unpack_record(&arena, &strongroom__sessions_record__descriptor, part);
+        unpack_record(&arena, &strongroom__sessions_record__descriptor, system_record);
     int status = SR_OK;
     if (record == NULL || !is_sessions_record(record)) {
         status = sr_err_set(err, SR_CORRUPT, "the record of sessions: malformed");
     } else {
-        part->epoch = record->epoch;
+        system_record->epoch = record->epoch;
     }
     sr_arena_close(&arena);
     return status;
@@ -88,15 +88,15 @@ int sr_sessions_part_check(const struct sr_store *store, struct sr_part *part, s
 
 /* ---- Apply ---- */
 
-static struct sr_part *pack(const ProtobufCMessage *record, uint64_t epoch)
+static struct sr_system_record *pack(const ProtobufCMessage *record, uint64_t epoch)
 {
     struct sr_buf packed = {0};
     size_t size = protobuf_c_message_get_packed_size(record);
     (void)protobuf_c_message_pack(record, sr_buf_extend(&packed, size));
-    struct sr_part *part = sr_part_new((struct sr_bytes){packed.data, packed.size}, NULL);
-    part->epoch = epoch;
+    struct sr_system_record *system_record = sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
+    system_record->epoch = epoch;
     sr_buf_close(&packed);
-    return part;
+    return system_record;
 }
 
 static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct sr_arena *arena,
@@ -104,9 +104,9 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     Strongroom__UsersRecord *users =
-        unpack_record(arena, &strongroom__users_record__descriptor, store->parts[SR_PART_USERS]);
+        unpack_record(arena, &strongroom__users_record__descriptor, store->system_records[SR_SYSTEM_USERS]);
     Strongroom__SessionsRecord *sessions = unpack_record(
-        arena, &strongroom__sessions_record__descriptor, store->parts[SR_PART_SESSIONS]);
+        arena, &strongroom__sessions_record__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
     bool users_changed = false;
     bool sessions_changed = false;
     int status = SR_OK;
@@ -120,12 +120,12 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
         *ret_error = sr_sessions_change(arena, sessions, users, change, date_ms, &sessions_changed);
     }
     if (*ret_error == SR_API_NONE && users_changed) {
-        struct sr_part *next = pack(&users->base, users->epoch);
-        next->facts[SR_USERS_ENABLED] = (unsigned)users->enabled;
-        status = sr_part_install(store, hash, SR_PART_USERS, next, err);
+        struct sr_system_record *next = pack(&users->base, users->epoch);
+        next->cached[SR_USERS_ENABLED] = (unsigned)users->enabled;
+        status = sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sessions_changed) {
-        status = sr_part_install(store, hash, SR_PART_SESSIONS,
+        status = sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,
                                  pack(&sessions->base, sessions->epoch), err);
     }
     return status;

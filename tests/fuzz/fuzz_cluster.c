@@ -118,7 +118,7 @@ static void check_next(const Strongroom__ClusterRecord *before,
                        const Strongroom__ClusterChange *change)
 {
     size_t learners = count_learners(before);
-    sr_check(sr_cluster_is_record(after));
+    sr_check(sr_membership_is_valid(after));
     sr_check(after->epoch == before->epoch + 1);
     sr_check(change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT ||
              count_learners(after) <= (learners > SR_LEARNERS_MAX ? learners : SR_LEARNERS_MAX));
@@ -338,7 +338,7 @@ static void run_packed(const uint8_t *data, size_t size)
         run.record = strongroom__cluster_record__unpack(NULL, packed.size, packed.data);
     }
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    if (run.record != NULL && sr_cluster_is_record(run.record)) {
+    if (run.record != NULL && sr_membership_is_valid(run.record)) {
         struct sr_err err;
         Strongroom__Command *command = (Strongroom__Command *)sr_message_unpack_known(
             &strongroom__command__descriptor, &arena, rest.data, rest.size, &err);

@@ -166,7 +166,7 @@ static struct roster_record record_of(struct member *member)
     Strongroom__ClusterRecord *from = NULL;
     struct sr_err err;
     struct roster_record record = {0};
-    sr_check(sr_store_cluster(member->store, &from, &err) == SR_OK);
+    sr_check(sr_store_membership(member->store, &from, &err) == SR_OK);
     record.epoch = from->epoch;
     for (size_t i = 0; i < from->n_members; i++) {
         record.members |= bit((size_t)from->members[i]->id - 1);
@@ -212,7 +212,7 @@ void roster_applied(struct member *member)
     struct sr_core_member members[WORLD_MEMBERS_MAX];
     struct roster *roster = &member->world->roster;
     size_t count = 0;
-    if (sr_store_cluster_epoch(member->store) == member->record.epoch) {
+    if (sr_store_membership_epoch(member->store) == member->record.epoch) {
         return;
     }
     member->record = record_of(member);

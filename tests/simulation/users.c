@@ -208,7 +208,7 @@ static bool identify(struct user *user, Strongroom__Caller *ret)
     (void)sr_access_catch_up(access, user->member->store);
     users_token_hash(user->token, hash);
     const Strongroom__UserRecord *record = sr_access_user(access, users_name(user->call.user));
-    if (record == NULL || !sr_access_record(access)->enabled ||
+    if (record == NULL || !sr_access_auth_state(access)->enabled ||
         (has_token && sr_access_session(access, hash) == NULL)) {
         return false;
     }

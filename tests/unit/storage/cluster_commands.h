@@ -39,7 +39,7 @@ static inline Strongroom__MemberRecord *member(uint64_t id, const char *zone, bo
 }
 
 /* As etcdctl's member add makes it: an address and nothing else. */
-static inline Strongroom__MemberRecord *vacant(uint64_t id, bool voter)
+static inline Strongroom__MemberRecord *unjoined_member(uint64_t id, bool voter)
 {
     Strongroom__MemberRecord *record = member(id, "x", voter, 0);
     record->name = text_of("");
@@ -48,7 +48,7 @@ static inline Strongroom__MemberRecord *vacant(uint64_t id, bool voter)
     return record;
 }
 
-static inline Strongroom__Command *change(Strongroom__ClusterChange__ChangeCase kind)
+static inline Strongroom__Command *cluster_command(Strongroom__ClusterChange__ChangeCase kind)
 {
     Strongroom__Command *command = command_new();
     command->operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
@@ -66,7 +66,7 @@ static inline Strongroom__Command *expecting(Strongroom__Command *command, uint6
 
 static inline Strongroom__Command *init_members(size_t count, Strongroom__MemberRecord **members)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT);
     command->cluster->init = commands_alloc(sizeof(*command->cluster->init));
     strongroom__cluster_record__init(command->cluster->init);
     command->cluster->init->members = members;
@@ -87,28 +87,28 @@ static inline Strongroom__Command *init_voters(size_t count)
 
 static inline Strongroom__Command *add_member(Strongroom__MemberRecord *record)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD);
     command->cluster->add = record;
     return command;
 }
 
 static inline Strongroom__Command *publish_member(Strongroom__MemberRecord *record)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH);
     command->cluster->publish = record;
     return command;
 }
 
 static inline Strongroom__Command *claim_member(Strongroom__MemberRecord *record)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM);
     command->cluster->claim = record;
     return command;
 }
 
 static inline Strongroom__Command *remove_member(uint64_t id)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE);
     command->cluster->remove = id;
     return command;
 }
@@ -123,14 +123,14 @@ static inline Strongroom__Command *remove_and_keep(uint64_t id)
 
 static inline Strongroom__Command *promote_member(uint64_t id)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE);
     command->cluster->promote = id;
     return command;
 }
 
 static inline Strongroom__Command *update_member(uint64_t id, const char *address)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE);
     command->cluster->update = commands_alloc(sizeof(*command->cluster->update));
     strongroom__member_address__init(command->cluster->update);
     command->cluster->update->id = id;
@@ -149,21 +149,21 @@ static inline Strongroom__AlarmRecord *alarm_of(uint64_t member_id, uint32_t ala
 
 static inline Strongroom__Command *raise_alarm(uint64_t member_id, uint32_t alarm)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE);
     command->cluster->raise = alarm_of(member_id, alarm);
     return command;
 }
 
 static inline Strongroom__Command *clear_alarm(uint64_t member_id, uint32_t alarm)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR);
     command->cluster->clear = alarm_of(member_id, alarm);
     return command;
 }
 
-static inline Strongroom__Command *check_replicas(void)
+static inline Strongroom__Command *consistency_check(void)
 {
-    Strongroom__Command *command = change(STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK);
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK);
     command->cluster->check = commands_alloc(sizeof(*command->cluster->check));
     strongroom__check__init(command->cluster->check);
     return command;
@@ -171,14 +171,14 @@ static inline Strongroom__Command *check_replicas(void)
 
 /* The record as text: "epoch 2: 1 n1/a V2, 4 ?/? L0; removed 3; alarms 1:2@7". Valid until the
  * next call. */
-static inline const char *record_text(struct fixture *fixture)
+static inline const char *membership_text(struct fixture *fixture)
 {
     static char text[2048];
     size_t used = 0;
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_cluster(fixture->store, &record, &err), &err);
-    assert_true(sr_store_cluster_epoch(fixture->store) == record->epoch);
+    fixture_ok(sr_store_membership(fixture->store, &record, &err), &err);
+    assert_true(sr_store_membership_epoch(fixture->store) == record->epoch);
 #define ADD(...) used += (size_t)snprintf(text + used, sizeof(text) - used, __VA_ARGS__)
     ADD("epoch %u:", (unsigned)record->epoch);
     for (size_t i = 0; i < record->n_members; i++) {
@@ -200,6 +200,6 @@ static inline const char *record_text(struct fixture *fixture)
     return text;
 }
 
-#define assert_record(fixture, expected) assert_string_equal(record_text(fixture), expected)
+#define assert_membership(fixture, expected) assert_string_equal(membership_text(fixture), expected)
 
 #endif

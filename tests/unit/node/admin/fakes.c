@@ -62,7 +62,7 @@ size_t sr_consensus_progress(const struct sr_consensus *consensus,
     return fake.progress_count;
 }
 
-int sr_store_cluster(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err)
+int sr_store_membership(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err)
 {
     static const char *const names[] = {"n1", "n2", "n\"3"};
     static const char *const zones[] = {"a", "b", "c"};

@@ -72,7 +72,7 @@ static void found_cluster(struct world *world)
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT;
     change.init = &init;
     apply_change(world, &change);
-    assert_true(sr_store_cluster_epoch(world->store) == 1);
+    assert_true(sr_store_membership_epoch(world->store) == 1);
     set_progress(5, SR_ROLE_VOTER, true);
     set_progress(7, SR_ROLE_VOTER, true);
     set_progress(MEMBER_ID, SR_ROLE_VOTER, true);
@@ -263,7 +263,7 @@ static void a_removal_is_answered_when_it_is_a_fact(void **state)
     settle(world);
     tick(world);
     expect_open(test);
-    assert_true(sr_store_cluster_epoch(world->store) == 2);
+    assert_true(sr_store_membership_epoch(world->store) == 2);
     set_progress(7, SR_ROLE_NONE, false);
     tick(world);
     Etcdserverpb__MemberRemoveResponse *response =
@@ -316,7 +316,7 @@ static size_t count_leaving(struct world *world, unsigned level)
     struct test_call *test = member_remove(world, 7);
     settle(world);
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
-    assert_int_equal(sr_store_cluster(world->store, &record, NULL), SR_OK);
+    assert_int_equal(sr_store_membership(world->store, &record, NULL), SR_OK);
     size_t count = record->n_leaving;
     strongroom__cluster_record__free_unpacked(record, NULL);
     return count;

@@ -184,7 +184,7 @@ static void expect_drained(struct test_call *test)
 static uint64_t lock_holder(struct world *world)
 {
     Strongroom__ClusterRecord *record = NULL;
-    assert_int_equal(sr_store_cluster(world->store, &record, &(struct sr_err){0}), SR_OK);
+    assert_int_equal(sr_store_membership(world->store, &record, &(struct sr_err){0}), SR_OK);
     uint64_t holder = record->restarting;
     release(record);
     return holder;
@@ -326,7 +326,7 @@ static void token_is_told_once_and_its_hash_is_kept(void **state)
     sr_token_hash(response->token, strlen(response->token), hash);
 
     Strongroom__ClusterRecord *record = NULL;
-    assert_int_equal(sr_store_cluster(world->store, &record, &err), SR_OK);
+    assert_int_equal(sr_store_membership(world->store, &record, &err), SR_OK);
     assert_int_equal(record->n_members, 4);
     for (size_t i = 0; i < record->n_members; i++) {
         const Strongroom__MemberRecord *member = record->members[i];

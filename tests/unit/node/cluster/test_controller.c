@@ -234,7 +234,7 @@ static void the_leader_founds_the_record(void **state)
     world.leads = true;
     rounds(1);
     assert_int_equal(world.changes, 1);
-    assert_record(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
+    assert_membership(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
     rounds(20);
     assert_int_equal(world.changes, 1);
     assert_int_equal(sr_controller_feature_level(world.controller), 2);
@@ -253,7 +253,7 @@ static void nobody_is_taken_by_surprise(void **state)
     world.levels[1] = 2; /* upgraded */
     rounds(1);
     assert_int_equal(world.changes, 1);
-    assert_true(sr_store_cluster_epoch(((struct fixture *)*state)->store) == 1);
+    assert_true(sr_store_membership_epoch(((struct fixture *)*state)->store) == 1);
 }
 
 static void a_node_held_back_changes_nothing(void **state)
@@ -273,7 +273,7 @@ static void the_lowest_in_the_record_counts(void **state)
     rounds(1);
     new_controller(3);
     rounds(1); /* publishes 3 */
-    assert_record(*state, "epoch 2: 5 n5/b V2, 6 n6/c V2, 161 n161/a V3");
+    assert_membership(*state, "epoch 2: 5 n5/b V2, 6 n6/c V2, 161 n161/a V3");
     rounds(1);
     assert_int_equal(sr_controller_feature_level(world.controller), 2);
     applied(*state, publish_member(member(5, "b", true, 3)));
@@ -286,7 +286,7 @@ static void the_lowest_in_the_record_counts(void **state)
 static void assert_incarnations(uint64_t of_5, uint64_t of_6, uint64_t own)
 {
     Strongroom__ClusterRecord *record = NULL;
-    assert_int_equal(sr_store_cluster(world.fixture->store, &record, NULL), SR_OK);
+    assert_int_equal(sr_store_membership(world.fixture->store, &record, NULL), SR_OK);
     assert_int_equal(record->members[0]->incarnation, of_5);
     assert_int_equal(record->members[1]->incarnation, of_6);
     assert_int_equal(record->members[2]->incarnation, own);
@@ -395,7 +395,7 @@ static void no_offsite_record_while_one_member_is_older(void **state)
     rounds(100);
     assert_int_equal(world.offsite_changes, 0);
     assert_int_equal(world.told_level, 2);
-    assert_true(sr_store_cluster_epoch(store) >= 1); /* what the older one knows goes on */
+    assert_true(sr_store_membership_epoch(store) >= 1); /* what the older one knows goes on */
     applied(*state, publish_member(member(6, "c", true, 3)));
     rounds(2);
     assert_int_equal(world.told_level, 3);
@@ -434,7 +434,7 @@ static void a_failed_change_is_tried_again_later(void **state)
     world.refuse = SR_API_NONE;
     rounds(6);
     assert_int_equal(world.changes, 3);
-    assert_true(sr_store_cluster_epoch(world.fixture->store) == 1);
+    assert_true(sr_store_membership_epoch(world.fixture->store) == 1);
 }
 
 static void what_a_node_is_gets_published(void **state)
@@ -444,16 +444,16 @@ static void what_a_node_is_gets_published(void **state)
     world.leads = false;
     world.members[2]->zone = text_of("z");
     rounds(6);
-    assert_record(*state, "epoch 2: 5 n5/b V2, 6 n6/c V2, 161 n161/z V2");
+    assert_membership(*state, "epoch 2: 5 n5/b V2, 6 n6/c V2, 161 n161/z V2");
     world.members[2]->client_urls[0] = text_of("https://other.example:1");
     rounds(6);
-    assert_true(sr_store_cluster_epoch(world.fixture->store) == 3);
+    assert_true(sr_store_membership_epoch(world.fixture->store) == 3);
     world.members[2]->peer_address = text_of("elsewhere:1"); /* an operator says where it is */
     rounds(6);
-    assert_true(sr_store_cluster_epoch(world.fixture->store) == 3);
+    assert_true(sr_store_membership_epoch(world.fixture->store) == 3);
     applied(*state, remove_member(FIXTURE_MEMBER));
     rounds(20); /* who is no member publishes nothing */
-    assert_true(sr_store_cluster_epoch(world.fixture->store) == 4);
+    assert_true(sr_store_membership_epoch(world.fixture->store) == 4);
 }
 
 /* ---- Replica check ---- */
@@ -491,7 +491,7 @@ static void equal_replicas_are_counted(void **state)
     assert_int_equal(counts().checks, 1);
     assert_int_equal(counts().odd, 0);
     assert_int_equal(world.changes, changes);
-    assert_record(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
+    assert_membership(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
     rounds(120); /* and again */
     assert_int_equal(world.changes, changes + 2);
 }
@@ -520,7 +520,7 @@ static void the_odd_one_is_quarantined(void **state)
     snprintf(expected, sizeof(expected),
              "epoch 2: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2; alarms 5:2@%u",
              (unsigned)world.reported.index);
-    assert_record(*state, expected);
+    assert_membership(*state, expected);
     assert_int_equal(sr_store_alarms(world.fixture->store), SR_ALARM_CORRUPT);
 }
 
@@ -531,7 +531,7 @@ static void without_a_majority_nobody_is(void **state)
     rounds(30);
     assert_int_equal(counts().unclear, 1);
     assert_int_equal(counts().odd, 0);
-    assert_record(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
+    assert_membership(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
 }
 
 static void followers_report_and_judge_nothing(void **state)
@@ -542,7 +542,7 @@ static void followers_report_and_judge_nothing(void **state)
     size_t changes = world.changes;
     rounds(200);
     assert_int_equal(world.changes, changes);
-    applied(*state, check_replicas());
+    applied(*state, consistency_check());
     rounds(1);
     struct sr_store_check check;
     sr_store_last_check(world.fixture->store, &check);
@@ -599,7 +599,7 @@ static size_t alarms_now(void)
 {
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err;
-    assert_int_equal(sr_store_cluster(world.fixture->store, &record, &err), SR_OK);
+    assert_int_equal(sr_store_membership(world.fixture->store, &record, &err), SR_OK);
     size_t count = record->n_alarms;
     if (count > 0) {
         assert_int_equal(record->alarms[0]->member_id, FIXTURE_MEMBER);

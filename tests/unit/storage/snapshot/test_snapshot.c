@@ -120,7 +120,7 @@ static void check_same_point(struct fixture *a, struct fixture *b)
     assert_int_equal(in_a.configuration.size, in_b.configuration.size);
     assert_memory_equal(in_a.configuration.data, in_b.configuration.data, in_a.configuration.size);
     assert_memory_equal(in_a.state_hash, in_b.state_hash, sizeof(in_a.state_hash));
-    assert_int_equal(sr_store_cluster_epoch(a->store), sr_store_cluster_epoch(b->store));
+    assert_int_equal(sr_store_membership_epoch(a->store), sr_store_membership_epoch(b->store));
     sr_buf_close(&in_a.configuration);
     sr_buf_close(&in_b.configuration);
 }
@@ -565,7 +565,7 @@ static void what_a_store_would_abort_on_is_refused(void **state)
     struct sr_snapshot_header header;
     fixture_ok(sr_snapshot_header_unpack(stream->chunks[0].data, &header, &err), &err);
     header.request_count = 0;
-    header.parts[SR_PART_CLUSTER].packed = (struct sr_bytes){0};
+    header.system_records[SR_SYSTEM_MEMBERSHIP].packed = (struct sr_bytes){0};
     struct sr_snapshot_chunk first = {.number = 0};
     sr_snapshot_header_pack(&header, &data);
     first.data = (struct sr_bytes){data.data, data.size};

@@ -71,7 +71,7 @@ static void each_command_has_its_entry(void **state)
     assert_entries(expire(26, 1, COMMANDS_TERM), "");
     assert_entries(init_backup(7), "offsite.init ok ");
     applied(*state, init_voters(3));
-    assert_entries(check_replicas(), "");
+    assert_entries(consistency_check(), "");
     Strongroom__Command *removal = remove_member(3);
     removal->cluster->forced = true;
     assert_entries(removal, "cluster.remove ok forced=1 remove=3 ");
@@ -254,7 +254,7 @@ static uint64_t expired_until(struct fixture *fixture)
     if (record->expiry_mark.len > 0) {
         assert_int_equal(sr_audit_mark_open(record->expiry_mark, &mark, NULL), SR_OK);
     }
-    sr_audit_record_free(record);
+    sr_audit_state_free(record);
     return mark.base.number;
 }
 

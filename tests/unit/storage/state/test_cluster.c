@@ -12,12 +12,12 @@ enum { NO_SPACE = 1, CORRUPT = 2 };
 static void there_is_no_record_at_first(void **state)
 {
     struct fixture *fixture = *state;
-    assert_record(fixture, "epoch 0:");
-    apply_fails(fixture, add_member(vacant(4, true)), SR_API_CLUSTER_UNKNOWN);
+    assert_membership(fixture, "epoch 0:");
+    apply_fails(fixture, add_member(unjoined_member(4, true)), SR_API_CLUSTER_UNKNOWN);
     apply_fails(fixture, remove_member(1), SR_API_CLUSTER_UNKNOWN);
     apply_fails(fixture, raise_alarm(1, CORRUPT), SR_API_CLUSTER_UNKNOWN);
     applied(fixture, init_voters(3));
-    assert_record(fixture, "epoch 1: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2");
+    assert_membership(fixture, "epoch 1: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2");
 }
 
 static void only_the_first_init_counts(void **state)
@@ -25,7 +25,7 @@ static void only_the_first_init_counts(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     apply_fails(fixture, init_voters(5), SR_API_CLUSTER_CHANGED);
-    assert_record(fixture, "epoch 1: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2");
+    assert_membership(fixture, "epoch 1: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2");
 }
 
 static void an_init_is_checked_whole(void **state)
@@ -57,7 +57,7 @@ static void a_change_at_another_epoch_has_no_effect(void **state)
     apply_fails(fixture, expecting(remove_member(3), 2), SR_API_CLUSTER_CHANGED);
     applied(fixture, expecting(remove_member(3), 1));
     apply_fails(fixture, expecting(remove_member(2), 1), SR_API_CLUSTER_CHANGED);
-    assert_record(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2; removed 3");
+    assert_membership(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2; removed 3");
 }
 
 static void a_member_is_added_in_its_place(void **state)
@@ -65,7 +65,7 @@ static void a_member_is_added_in_its_place(void **state)
     struct fixture *fixture = *state;
     Strongroom__MemberRecord *ends[2] = {member(1, "a", true, 2), member(9, "b", true, 2)};
     applied(fixture, init_members(2, ends));
-    applied(fixture, add_member(vacant(5, true)));
+    applied(fixture, add_member(unjoined_member(5, true)));
     Etcdserverpb__MemberAddResponse *response =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_add_response__descriptor);
     assert_int_equal(response->member->id, 5);
@@ -75,7 +75,7 @@ static void a_member_is_added_in_its_place(void **state)
     assert_int_equal(response->n_members, 3);
     assert_string_equal(response->members[0]->name, "n1");
     assert_string_equal(response->members[0]->clienturls[0], "https://n1.example:2379");
-    assert_record(fixture, "epoch 2: 1 n1/a V2, 5 ?/? V0, 9 n9/b V2");
+    assert_membership(fixture, "epoch 2: 1 n1/a V2, 5 ?/? V0, 9 n9/b V2");
 }
 
 static void a_prepared_place_has_no_name_for_clients_until_it_is_taken(void **state)
@@ -90,9 +90,9 @@ static void a_prepared_place_has_no_name_for_clients_until_it_is_taken(void **st
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_add_response__descriptor);
     assert_string_equal(response->member->name, "");
     assert_int_equal(response->member->n_clienturls, 0);
-    assert_record(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 n4/d V0 token");
+    assert_membership(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 n4/d V0 token");
     applied(fixture, claim_member(member(4, "d", true, 2)));
-    assert_record(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 n4/d V2");
+    assert_membership(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 n4/d V2");
     apply_fails(fixture, claim_member(member(4, "d", true, 2)), SR_API_MEMBER_CLAIMED);
 }
 
@@ -100,7 +100,7 @@ static void a_place_is_claimed_once_and_only_in_its_name(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(2));
-    applied(fixture, add_member(vacant(4, false)));
+    applied(fixture, add_member(unjoined_member(4, false)));
     apply_fails(fixture, claim_member(member(5, "d", true, 2)), SR_API_MEMBER_NOT_FOUND);
     apply_fails(fixture, claim_member(member(4, "d", true, 0)), SR_API_MEMBER_INVALID);
     Strongroom__MemberRecord *thief = member(4, "d", true, 2);
@@ -110,7 +110,7 @@ static void a_place_is_claimed_once_and_only_in_its_name(void **state)
     taker->peer_address = text_of("elsewhere.example:1");
     applied(fixture, claim_member(taker));
     /* It votes only when somebody says so, and stands where it was told. */
-    assert_record(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 4 n4/d L2");
+    assert_membership(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 4 n4/d L2");
     apply_fails(fixture, update_member(1, "n4.example:2380"), SR_API_PEER_URL_EXISTS);
 }
 
@@ -124,60 +124,60 @@ static void a_claim_can_be_repeated_by_whoever_made_it(void **state)
     mine->token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, hashes[0]};
     other->token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, hashes[1]};
     applied(fixture, init_voters(2));
-    applied(fixture, add_member(vacant(4, true)));
+    applied(fixture, add_member(unjoined_member(4, true)));
     applied(fixture, claim_member(mine));
-    assert_record(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 4 n4/d V2 token");
+    assert_membership(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 4 n4/d V2 token");
     applied(fixture, claim_member(mine));
-    assert_record(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 4 n4/d V2 token");
+    assert_membership(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 4 n4/d V2 token");
     apply_fails(fixture, claim_member(other), SR_API_MEMBER_CLAIMED);
     apply_fails(fixture, claim_member(member(4, "d", true, 2)), SR_API_MEMBER_CLAIMED);
     applied(fixture, publish_member(member(4, "d", true, 2)));
-    assert_record(fixture, "epoch 4: 1 n1/a V2, 2 n2/b V2, 4 n4/d V2");
+    assert_membership(fixture, "epoch 4: 1 n1/a V2, 2 n2/b V2, 4 n4/d V2");
     apply_fails(fixture, claim_member(mine), SR_API_MEMBER_CLAIMED);
 }
 
 static void an_addition_is_refused(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__MemberRecord *bad = vacant(4, true);
+    Strongroom__MemberRecord *bad = unjoined_member(4, true);
     applied(fixture, init_voters(3));
-    apply_fails(fixture, add_member(vacant(3, true)), SR_API_MEMBER_EXISTS);
+    apply_fails(fixture, add_member(unjoined_member(3, true)), SR_API_MEMBER_EXISTS);
     bad->peer_address = text_of("n1.example:2380");
     apply_fails(fixture, add_member(bad), SR_API_PEER_URL_EXISTS);
     bad = member(4, "d", true, 0);
     bad->name = text_of("n1");
     apply_fails(fixture, add_member(bad), SR_API_MEMBER_NAME_EXISTS);
-    apply_fails(fixture, add_member(vacant(0, true)), SR_API_MEMBER_INVALID);
+    apply_fails(fixture, add_member(unjoined_member(0, true)), SR_API_MEMBER_INVALID);
     apply_fails(fixture, add_member(member(4, "d", true, 2)), SR_API_MEMBER_INVALID);
-    bad = vacant(4, true);
+    bad = unjoined_member(4, true);
     bad->peer_address = text_of("no-port");
     apply_fails(fixture, add_member(bad), SR_API_MEMBER_INVALID);
-    bad = vacant(4, true);
+    bad = unjoined_member(4, true);
     bad->token_hash = data_of("short");
     apply_fails(fixture, add_member(bad), SR_API_MEMBER_INVALID);
     applied(fixture, remove_member(2));
-    apply_fails(fixture, add_member(vacant(2, true)), SR_API_MEMBER_REMOVED);
+    apply_fails(fixture, add_member(unjoined_member(2, true)), SR_API_MEMBER_REMOVED);
 }
 
 static void the_counts_are_bounded(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
-    applied(fixture, add_member(vacant(10, false)));
-    apply_fails(fixture, add_member(vacant(11, false)), SR_API_TOO_MANY_LEARNERS);
-    for (uint64_t id = 20; sr_store_cluster_epoch(fixture->store) < SR_MEMBERS_MAX - 2; id++) {
-        applied(fixture, add_member(vacant(id, true)));
+    applied(fixture, add_member(unjoined_member(10, false)));
+    apply_fails(fixture, add_member(unjoined_member(11, false)), SR_API_TOO_MANY_LEARNERS);
+    for (uint64_t id = 20; sr_store_membership_epoch(fixture->store) < SR_MEMBERS_MAX - 2; id++) {
+        applied(fixture, add_member(unjoined_member(id, true)));
     }
-    apply_fails(fixture, add_member(vacant(40, true)), SR_API_TOO_MANY_MEMBERS);
+    apply_fails(fixture, add_member(unjoined_member(40, true)), SR_API_TOO_MANY_MEMBERS);
     applied(fixture, remove_member(10));
-    applied(fixture, add_member(vacant(40, true)));
+    applied(fixture, add_member(unjoined_member(40, true)));
 }
 
 static void the_last_voter_stays(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(2));
-    applied(fixture, add_member(vacant(4, false)));
+    applied(fixture, add_member(unjoined_member(4, false)));
     apply_fails(fixture, remove_member(9), SR_API_MEMBER_NOT_FOUND);
     applied(fixture, remove_member(1));
     apply_fails(fixture, remove_member(1), SR_API_MEMBER_NOT_FOUND);
@@ -188,7 +188,7 @@ static void the_last_voter_stays(void **state)
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
     assert_int_equal(response->n_members, 1);
     assert_int_equal(response->members[0]->id, 4);
-    assert_record(fixture, "epoch 5: 4 ?/? V0; removed 1 2");
+    assert_membership(fixture, "epoch 5: 4 ?/? V0; removed 1 2");
 }
 
 static void promotion_is_for_learners(void **state)
@@ -197,7 +197,7 @@ static void promotion_is_for_learners(void **state)
     applied(fixture, init_voters(1));
     apply_fails(fixture, promote_member(1), SR_API_NOT_A_LEARNER);
     apply_fails(fixture, promote_member(2), SR_API_MEMBER_NOT_FOUND);
-    applied(fixture, add_member(vacant(4, false)));
+    applied(fixture, add_member(unjoined_member(4, false)));
     applied(fixture, promote_member(4));
     Etcdserverpb__MemberPromoteResponse *response =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_promote_response__descriptor);
@@ -216,9 +216,9 @@ static void an_address_is_changed(void **state)
     Etcdserverpb__MemberUpdateResponse *response =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_update_response__descriptor);
     assert_string_equal(response->members[0]->peerurls[0], "https://[fd00::1]:2380");
-    assert_true(sr_store_cluster_epoch(fixture->store) == 2);
+    assert_true(sr_store_membership_epoch(fixture->store) == 2);
     applied(fixture, update_member(1, "[fd00::1]:2380"));
-    assert_true(sr_store_cluster_epoch(fixture->store) == 2); /* it was there already */
+    assert_true(sr_store_membership_epoch(fixture->store) == 2); /* it was there already */
 }
 
 static void a_member_publishes_what_it_is(void **state)
@@ -226,10 +226,10 @@ static void a_member_publishes_what_it_is(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_voters(2));
     applied(fixture, publish_member(member(1, "a", true, 2)));
-    assert_true(sr_store_cluster_epoch(fixture->store) == 1); /* nothing new */
+    assert_true(sr_store_membership_epoch(fixture->store) == 1); /* nothing new */
     applied(fixture, publish_member(member(1, "z", false, 3)));
     /* Whether it votes is not its own to say. */
-    assert_record(fixture, "epoch 2: 1 n1/z V3, 2 n2/b V2");
+    assert_membership(fixture, "epoch 2: 1 n1/z V3, 2 n2/b V2");
     Strongroom__MemberRecord *renamed = member(1, "z", true, 3);
     renamed->name = text_of("other");
     apply_fails(fixture, publish_member(renamed), SR_API_MEMBER_INVALID);
@@ -238,14 +238,14 @@ static void a_member_publishes_what_it_is(void **state)
     Strongroom__MemberRecord *moved = member(1, "z", true, 3);
     moved->client_urls[0] = text_of("https://new.example:2379");
     applied(fixture, publish_member(moved));
-    assert_true(sr_store_cluster_epoch(fixture->store) == 3);
+    assert_true(sr_store_membership_epoch(fixture->store) == 3);
 }
 
 static uint64_t recorded_incarnation(struct fixture *fixture, uint64_t id)
 {
     Strongroom__ClusterRecord *record = NULL;
     uint64_t found = 0;
-    assert_int_equal(sr_store_cluster(fixture->store, &record, NULL), SR_OK);
+    assert_int_equal(sr_store_membership(fixture->store, &record, NULL), SR_OK);
     for (size_t i = 0; i < record->n_members; i++) {
         found = record->members[i]->id == id ? record->members[i]->incarnation : found;
     }
@@ -273,7 +273,7 @@ static void a_member_has_one_data_directory_for_ever(void **state)
     assert_int_equal(recorded_incarnation(fixture, 2), 7);
     apply_fails(fixture, add_member(with_incarnation(member(4, "a", true, 0), 9)),
                 SR_API_MEMBER_INVALID);
-    applied(fixture, add_member(vacant(4, true)));
+    applied(fixture, add_member(unjoined_member(4, true)));
     apply_fails(fixture, claim_member(with_incarnation(member(4, "a", true, 4), 9)),
                 SR_API_MEMBER_INVALID);
 }
@@ -282,7 +282,7 @@ static Strongroom__ClusterRecord *record_of(struct fixture *fixture)
 {
     Strongroom__ClusterRecord *record = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_cluster(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_membership(fixture->store, &record, &err), &err);
     return record;
 }
 
@@ -290,7 +290,7 @@ static void who_leaves_can_still_be_found(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
-    applied(fixture, add_member(vacant(4, true)));
+    applied(fixture, add_member(unjoined_member(4, true)));
     applied(fixture, remove_member(1));
     assert_int_equal(sr_store_cluster_level(fixture->store), 2);
     applied(fixture, remove_and_keep(4)); /* it has never had a vote */
@@ -316,7 +316,7 @@ static void only_the_last_who_left_are_kept(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_voters(1));
     for (uint64_t id = 100; id <= 100 + SR_MEMBERS_MAX; id++) {
-        applied(fixture, add_member(vacant(id, true)));
+        applied(fixture, add_member(unjoined_member(id, true)));
         applied(fixture, publish_member(member(id, "b", true, 4)));
         applied(fixture, remove_and_keep(id));
     }
@@ -332,7 +332,7 @@ static void old_removed_ids_make_room(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_voters(1));
     for (uint64_t id = 100; id < 100 + SR_REMOVED_MAX + 2; id++) {
-        applied(fixture, add_member(vacant(id, true)));
+        applied(fixture, add_member(unjoined_member(id, true)));
         applied(fixture, remove_member(id));
     }
     Strongroom__ClusterRecord *record = record_of(fixture);
@@ -342,7 +342,7 @@ static void old_removed_ids_make_room(void **state)
     strongroom__cluster_record__free_unpacked(record, NULL);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    apply_fails(fixture, add_member(vacant(102, true)), SR_API_MEMBER_REMOVED);
+    apply_fails(fixture, add_member(unjoined_member(102, true)), SR_API_MEMBER_REMOVED);
 }
 
 /* ---- Alarms ---- */
@@ -363,7 +363,7 @@ static void alarms_are_raised_and_cleared(void **state)
     assert_int_equal(alarms_answered()->n_alarms, 1);
     applied(fixture, raise_alarm(1, NO_SPACE));
     applied(fixture, raise_alarm(2, NO_SPACE));
-    assert_record(fixture, "epoch 4: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2; alarms 1:1@4 2:1@5 2:2@2");
+    assert_membership(fixture, "epoch 4: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2; alarms 1:1@4 2:1@5 2:2@2");
     applied(fixture, clear_alarm(2, CORRUPT));
     assert_int_equal(alarms_answered()->n_alarms, 1);
     applied(fixture, clear_alarm(2, CORRUPT));
@@ -373,7 +373,7 @@ static void alarms_are_raised_and_cleared(void **state)
     apply_fails(fixture, clear_alarm(1, 9), SR_API_ALARM_INVALID);
     apply_fails(fixture, raise_alarm(7, CORRUPT), SR_API_MEMBER_NOT_FOUND);
     applied(fixture, remove_member(2));
-    assert_record(fixture, "epoch 6: 1 n1/a V2, 3 n3/c V2; removed 2; alarms 1:1@4");
+    assert_membership(fixture, "epoch 6: 1 n1/a V2, 3 n3/c V2; removed 2; alarms 1:1@4");
 }
 
 static void an_index_in_an_alarm_is_kept(void **state)
@@ -383,7 +383,7 @@ static void an_index_in_an_alarm_is_kept(void **state)
     command->cluster->raise->index = 77;
     applied(fixture, init_voters(1));
     applied(fixture, command);
-    assert_record(fixture, "epoch 2: 1 n1/a V2; alarms 1:2@77");
+    assert_membership(fixture, "epoch 2: 1 n1/a V2; alarms 1:2@77");
 }
 
 static void corruption_stops_all_changes(void **state)
@@ -464,7 +464,7 @@ static void a_check_notes_the_hash_of_what_is_before_it(void **state)
     assert_int_equal(check.index, 0);
     applied(fixture, put_text("a", "1"));
     sr_store_state_hash(fixture->store, hash, &revision, &index);
-    batch_add(&batch, check_replicas());
+    batch_add(&batch, consistency_check());
     batch_add(&batch, put_text("b", "2"));
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
     sr_buf_close(&batch);
@@ -472,10 +472,10 @@ static void a_check_notes_the_hash_of_what_is_before_it(void **state)
     assert_int_equal(check.index, index + 1);
     assert_int_equal(check.revision, revision);
     /* The check itself changed nothing. */
-    assert_record(fixture, "epoch 0:");
+    assert_membership(fixture, "epoch 0:");
     /* The put after it in the same batch is not covered. */
     memcpy(hash, check.hash, sizeof(hash));
-    applied(fixture, check_replicas());
+    applied(fixture, consistency_check());
     sr_store_last_check(fixture->store, &check);
     assert_memory_not_equal(check.hash, hash, sizeof(hash));
 }
@@ -486,9 +486,9 @@ static void a_check_covers_the_system_records(void **state)
     struct sr_store_check checks[3];
     applied(fixture, init_voters(3));
     for (size_t i = 0; i < 3; i++) {
-        struct sr_part **record = &fixture->store->parts[SR_PART_USERS];
-        *record = i == 2 ? sr_part_new(sr_bytes_of(""), NULL) : NULL; /* not through a command */
-        applied(fixture, check_replicas());
+        struct sr_system_record **record = &fixture->store->system_records[SR_SYSTEM_USERS];
+        *record = i == 2 ? sr_system_record_new(sr_bytes_of(""), NULL) : NULL; /* not through a command */
+        applied(fixture, consistency_check());
         sr_store_last_check(fixture->store, &checks[i]);
     }
     assert_memory_equal(checks[1].hash, checks[0].hash, sizeof(checks[0].hash));
@@ -500,17 +500,17 @@ static void the_record_survives(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     fixture_flush(fixture);
-    applied(fixture, add_member(vacant(4, true)));
+    applied(fixture, add_member(unjoined_member(4, true)));
     assert_true(sr_store_freeze(fixture->store, true));
     applied(fixture, remove_member(1)); /* in the next table: not to be flushed with this one */
     struct sr_err err = {0};
     fixture_ok(sr_store_flush(fixture->store, &err), &err);
     fixture_reopen(fixture);
-    assert_record(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 ?/? V0");
+    assert_membership(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 ?/? V0");
     applied(fixture, remove_member(1));
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    assert_record(fixture, "epoch 3: 2 n2/b V2, 3 n3/c V2, 4 ?/? V0; removed 1");
+    assert_membership(fixture, "epoch 3: 2 n2/b V2, 3 n3/c V2, 4 ?/? V0; removed 1");
 }
 
 /* The state hash after a put and @command. */
@@ -539,7 +539,7 @@ static void the_state_hash_covers_the_record(void **state)
     hash_with(remove_member(1), removed);
     hash_with(remove_member(1), again);
     hash_with(remove_member(2), other);
-    hash_with(check_replicas(), none);
+    hash_with(consistency_check(), none);
     assert_memory_equal(removed, again, 32);
     assert_memory_not_equal(removed, other, 32);
     assert_memory_not_equal(removed, none, 32);
@@ -587,7 +587,7 @@ static void a_change_that_says_nothing_has_no_effect(void **state)
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
     struct sr_err err = {0};
-    batch_add(&batch, change(STRONGROOM__CLUSTER_CHANGE__CHANGE__NOT_SET));
+    batch_add(&batch, cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE__NOT_SET));
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
     assert_int_equal(outcomes.count, 0);
     sr_buf_close(&batch);

@@ -78,88 +78,88 @@ static int set_up(void **state)
 static void a_good_one_is_good(void **state)
 {
     (void)state;
-    assert_true(sr_cluster_is_record(&record));
+    assert_true(sr_membership_is_valid(&record));
 }
 
 static void counts_are_bounded(void **state)
 {
     (void)state;
     record.n_members = SR_MEMBERS_MAX + 1;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     record.n_members = 0;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     record.n_members = 3;
     record.n_alarms = SR_ALARMS_MAX + 1;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     record.n_alarms = 2;
     record.n_removed = SR_REMOVED_MAX;
-    assert_true(sr_cluster_is_record(&record));
+    assert_true(sr_membership_is_valid(&record));
     record.n_removed = SR_REMOVED_MAX + 1;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     record.n_removed = 1;
     record.epoch = 0;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
 }
 
 static void who_leaves_is_no_member_and_there_once(void **state)
 {
     (void)state;
     record.n_leaving = 2;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     record.n_leaving = SR_MEMBERS_MAX + 1;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     record.n_leaving = 1;
     gone.id = 2;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     gone.id = 9;
     gone.peer_address = (char *)(uintptr_t) "nowhere";
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     gone.peer_address = (char *)(uintptr_t) "a:1";
-    assert_true(sr_cluster_is_record(&record));
+    assert_true(sr_membership_is_valid(&record));
 }
 
 static void members_are_well_formed_and_told_apart(void **state)
 {
     (void)state;
     a.voter = b.voter = false;
-    assert_false(sr_cluster_is_record(&record)); /* nobody votes */
+    assert_false(sr_membership_is_valid(&record)); /* nobody votes */
     a.voter = b.voter = true;
     b.id = 1;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     b.id = 4; /* not by id */
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     b.id = 2;
     b.name = a.name;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     b.name = (char *)(uintptr_t) "Not a name";
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     b.name = (char *)(uintptr_t) "b";
     c.peer_address = a.peer_address;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     c.peer_address = (char *)(uintptr_t) "nowhere";
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     c.peer_address = (char *)(uintptr_t) "c:1";
     removed[0] = 3;
-    assert_false(sr_cluster_is_record(&record)); /* it is there, and cannot come back */
+    assert_false(sr_membership_is_valid(&record)); /* it is there, and cannot come back */
     removed[0] = 4;
-    assert_true(sr_cluster_is_record(&record));
+    assert_true(sr_membership_is_valid(&record));
 }
 
 static void alarms_are_of_members_and_there_once(void **state)
 {
     (void)state;
     worse.alarm = NO_SPACE;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     worse.alarm = UNKNOWN;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     worse.alarm = NO_SPACE;
     worse.member_id = 2;
-    assert_true(sr_cluster_is_record(&record));
+    assert_true(sr_membership_is_valid(&record));
     worse.member_id = 4;
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
     worse.member_id = 2;
     full.member_id = 3; /* not in order */
-    assert_false(sr_cluster_is_record(&record));
+    assert_false(sr_membership_is_valid(&record));
 }
 
 static int import(struct fixture *fixture)
@@ -169,7 +169,7 @@ static int import(struct fixture *fixture)
     size_t size = strongroom__cluster_record__get_packed_size(&record);
     strongroom__cluster_record__pack(&record, sr_buf_extend(&packed, size));
     int status =
-        sr_part_import(fixture->store, SR_PART_CLUSTER, (struct sr_bytes){packed.data, packed.size},
+        sr_system_record_import(fixture->store, SR_SYSTEM_MEMBERSHIP, (struct sr_bytes){packed.data, packed.size},
                        (struct sr_bytes){0}, &err);
     sr_buf_close(&packed);
     return status;

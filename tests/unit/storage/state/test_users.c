@@ -82,7 +82,7 @@ static void changes_are_checked_as_in_etcd(void **state)
 
 static uint64_t revision_of(struct fixture *fixture)
 {
-    return sr_access_record(access_of(fixture))->revision;
+    return sr_access_auth_state(access_of(fixture))->revision;
 }
 
 static void the_auth_revision_counts_what_etcd_counts(void **state)
