@@ -21,8 +21,8 @@ static const char *what_it_lacks(const Strongroom__Command *command)
         return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE__NOT_SET
                    ? "a change of the cluster"
                    : NULL;
-    case STRONGROOM__COMMAND__OPERATION_OFFSITE:
-        return command->offsite->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE__NOT_SET
+    case STRONGROOM__COMMAND__OPERATION_BACKUP:
+        return command->backup->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE__NOT_SET
                    ? "an off-site change"
                    : NULL;
     case STRONGROOM__COMMAND__OPERATION_LEASE:

@@ -86,7 +86,7 @@ static bool is_name_or_vacant(const char *text, bool vacant)
     return (vacant && text[0] == 0) || sr_is_name(text);
 }
 
-bool sr_is_member(const Strongroom__MemberRecord *member, bool vacant)
+bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant)
 {
     if (member->id == 0 || !is_name_or_vacant(member->name, vacant) ||
         !is_name_or_vacant(member->zone, vacant) || !sr_is_address(member->peer_address) ||

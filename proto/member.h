@@ -30,7 +30,7 @@ const char *sr_peer_url_address(const char *text);
 
 /* Whether the cluster record can take @member, with its texts, counts and sizes. If @vacant, name
  * and zone may be empty, as in a place that no node has claimed yet. */
-bool sr_is_member(const Strongroom__MemberRecord *member, bool vacant);
+bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant);
 
 /* "NOSPACE" or "CORRUPT", as in etcd; "UNKNOWN" for an alarm that this version does not know. */
 const char *sr_alarm_name(int alarm);

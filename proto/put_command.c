@@ -105,7 +105,7 @@ static bool unpack_caller(struct sr_bytes packed, struct sr_put_command *ret)
 
     *caller = (Strongroom__Caller)STRONGROOM__CALLER__INIT;
     caller->user = take_name(&reader, 1, ret->user);
-    caller->since = take_number(&reader, 2, UINT64_MAX);
+    caller->password_revision = take_number(&reader, 2, UINT64_MAX);
     caller->administrator = take_number(&reader, 3, 1) != 0;
     return is_used_up(&reader);
 }

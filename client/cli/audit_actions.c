@@ -201,9 +201,9 @@ int audit_show_status(struct audit *audit)
 
 int audit_adopt(struct audit *audit)
 {
-    Strongroom__V1__AuditAdoptRequest request = STRONGROOM__V1__AUDIT_ADOPT_REQUEST__INIT;
+    Strongroom__V1__AuditApplyPolicyRequest request = STRONGROOM__V1__AUDIT_APPLY_POLICY_REQUEST__INIT;
     return sr_remote_call(&audit->remote, "/strongroom.v1.Audit/Adopt", REMOTE_CHANGE,
-                          &request.base, &strongroom__v1__audit_adopt_response__descriptor, NULL,
+                          &request.base, &strongroom__v1__audit_apply_policy_response__descriptor, NULL,
                           &audit->err) == NULL
                ? sr_remote_fail(&audit->remote, &audit->err)
                : audit_show_status(audit);

@@ -55,7 +55,7 @@ static int find_newly_moved(struct node_copy *node, struct sr_err *err)
     struct sr_audit_proof now = {0};
     int status = response == NULL
                      ? err->status
-                     : sr_audit_proof_open((struct sr_bytes){response->proof.data, response->proof.len},
+                     : sr_audit_proof_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
                                            &now, err);
     if (status == SR_OK) {
         status = now.expiry.base.number <= at && at < now.mark.base.number
@@ -113,8 +113,8 @@ int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
 static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
 {
     json_t *reads = json_array();
-    for (size_t i = 0; policy != NULL && i < policy->n_reads; i++) {
-        json_array_append_new(reads, json_string(policy->reads[i]));
+    for (size_t i = 0; policy != NULL && i < policy->n_read_prefixes; i++) {
+        json_array_append_new(reads, json_string(policy->read_prefixes[i]));
     }
     bool is_on = policy != NULL && policy->enabled;
     return json_pack("{sb so sI}", "enabled", is_on, "reads", reads, "retention_ms",
@@ -135,9 +135,9 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     if (log->policy == NULL) {
         log->policy = policy_json(response->policy);
         log->configured = policy_json(response->configured);
-        sr_buf_append(&log->proof, response->proof.data, response->proof.len);
+        sr_buf_append(&log->proof, response->checkpoint.data, response->checkpoint.len);
     }
-    if (response->proof.len == 0) {
+    if (response->checkpoint.len == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log", remote->last_endpoint);
     }
     struct node_copy *node = sr_zalloc(sizeof(*node));
@@ -147,7 +147,7 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     node->copy.next = next_of_node;
     node->copy.is_current = true;
     log->copies[log->count++] = &node->copy;
-    return sr_audit_proof_open((struct sr_bytes){response->proof.data, response->proof.len},
+    return sr_audit_proof_open((struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
                                &node->copy.proof, err);
 }
 
@@ -206,7 +206,7 @@ static int add_manifest(struct audit_log *log, const char *path, struct sr_err *
     }
     if (status == SR_OK && manifest->body->audit_until > 0) {
         struct sr_audit_anchor anchor = {.link.number = manifest->body->audit_until,
-                                         .time_ms = manifest->body->ended_ms + CLOCKS_APART_MS};
+                                         .time_ms = manifest->body->finished_ms + CLOCKS_APART_MS};
         memcpy(anchor.link.hash, manifest->body->audit_hash.data, SR_AUDIT_HASH_BYTES);
         sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
         if (anchor.link.number > log->newest_anchor) {

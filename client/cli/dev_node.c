@@ -317,7 +317,7 @@ static bool has_patterns(struct strongroom_bytes packed)
 {
     Strongroom__V1__ErasureStatusResponse *status = strongroom__v1__erasure_status_response__unpack(
         NULL, packed.size, (const uint8_t *)packed.data);
-    bool has = status != NULL && status->record != NULL && status->record->n_patterns > 0;
+    bool has = status != NULL && status->state != NULL && status->state->n_patterns > 0;
     strongroom__v1__erasure_status_response__free_unpacked(status, NULL);
     return has;
 }

@@ -166,14 +166,14 @@ static void catch_signals(void)
 
 static void print_result(const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *body = &result->body;
+    const Strongroom__RestoreTestResult *body = &result->body;
     output_result(NULL, "snapshot       %" PRIu64 " of cluster %016" PRIx64 ", target %s\n",
                   body->sequence, body->cluster_id, body->target);
     if (result->fingerprint[0] != 0) {
         output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", result->fingerprint),
                       "signed by      %s\n", result->fingerprint);
     }
-    if (!body->good) {
+    if (!body->success) {
         return;
     }
     output_result(json_pack("{ss so sI sI sI}", "type", "restored", "cluster",
@@ -188,7 +188,7 @@ static void print_result(const struct sr_restore_test_result *result)
     }
     output_result(NULL, ", as was signed\nfetched        %s; all of it took %.1f s\n",
                   text_size(body->bytes, (char[TEXT_SIZE_CHARS]){0}),
-                  (double)(body->ended_ms - body->begun_ms) / 1000);
+                  (double)(body->finished_ms - body->started_ms) / 1000);
 }
 
 static int upload_result(struct restore_test *restore_test, const struct sr_restore_test_result *result)
@@ -212,7 +212,7 @@ static int report_outcome(struct restore_test *restore_test, const struct sr_res
     print_result(result);
     int status = upload_result(restore_test, result);
     (void)fflush(stdout);
-    if (!result->body.good) {
+    if (!result->body.success) {
         output_failure("strongroom drill", EXIT_FAILED,
                        "ship a new snapshot with `strongroom snapshot now`, and drill again",
                        "IT CANNOT BE RESTORED: %s", result->reason);
@@ -221,7 +221,7 @@ static int report_outcome(struct restore_test *restore_test, const struct sr_res
         output_failure("strongroom drill", EXIT_FAILED,
                        "get the right to write there, or say --no-proof", "%s", restore_test->err.text);
     }
-    return result->body.good && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
+    return result->body.success && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
 }
 
 static int restore_backup(struct restore_test *restore_test, struct sr_restore_test_result **ret)

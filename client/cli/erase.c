@@ -136,7 +136,7 @@ static bool fetch_status(struct erase *erase)
     erase->status = (const Strongroom__V1__ErasureStatusResponse *)sr_remote_call(
         &erase->remote, SERVICE "Status", REMOTE_READ, &request.base,
         &strongroom__v1__erasure_status_response__descriptor, NULL, &erase->err);
-    if (erase->status != NULL && erase->status->record == NULL) {
+    if (erase->status != NULL && erase->status->state == NULL) {
         erase->status = NULL;
         (void)sr_err_set(&erase->err, SR_FORMAT, "an answer without a record");
     }
@@ -146,7 +146,7 @@ static bool fetch_status(struct erase *erase)
 /* ---- Erasing ---- */
 
 /* Say what this erasure cannot reach. False: no pattern names the subject. */
-static bool warn_of_limits(const Strongroom__ErasureRecord *record, const char *subject)
+static bool warn_of_limits(const Strongroom__ErasureState *record, const char *subject)
 {
     size_t at = 0;
     while (at < record->n_patterns &&
@@ -163,10 +163,10 @@ static bool warn_of_limits(const Strongroom__ErasureRecord *record, const char *
             "compacts the history of ALL records, and backups keep them until they expire",
             record->patterns[at]->revision);
     }
-    for (size_t i = 0; i < record->n_former_clusters; i++) {
+    for (size_t i = 0; i < record->n_previous_clusters; i++) {
         output_warning("this cluster was made from cluster %016" PRIx64
                        ", whose disks and targets have the key, too, unless they were cleared",
-                       record->former_clusters[i]);
+                       record->previous_clusters[i]);
     }
     return true;
 }
@@ -193,8 +193,8 @@ static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *sta
     size_t missing = 0;
     for (size_t i = 0; i < status->n_holders; i++) {
         missing += status->holders[i]->is_target;
-        for (size_t k = 0; status->holders[i]->is_target && k < status->record->n_targets; k++) {
-            const Strongroom__ErasureTarget *target = status->record->targets[k];
+        for (size_t k = 0; status->holders[i]->is_target && k < status->state->n_targets; k++) {
+            const Strongroom__ErasureTarget *target = status->state->targets[k];
             missing -= strcmp(target->name, status->holders[i]->name) == 0 &&
                        target->key_epoch >= key_epoch;
         }
@@ -231,7 +231,7 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
     uint64_t deadline_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
-    while (!(is_complete = fetch_status(erase) && erase->status->record->completed >= number) &&
+    while (!(is_complete = fetch_status(erase) && erase->status->state->completed >= number) &&
            sr_clock_monotonic_ns() < deadline_ns) {
         (void)usleep(POLL_MS * 1000);
     }
@@ -251,7 +251,7 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
 
 static int erase_subject(struct erase *erase)
 {
-    if (!erase->cancels && !warn_of_limits(erase->status->record, erase->subject)) {
+    if (!erase->cancels && !warn_of_limits(erase->status->state, erase->subject)) {
         return output_failure(COMMAND, EXIT_USAGE,
                               "`" COMMAND
                               " --status` prints the patterns. A subject ends with a slash",

@@ -20,10 +20,10 @@ json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status,
         const char *kind = holder->is_target ? "target" : "member";
         bool is_done = holder->destroyed >= number;
         json_array_append_new(list, json_pack("{ss ss sb ss}", "kind", kind, "name", holder->name,
-                                              "destroyed", is_done, "problem", holder->problem));
+                                              "destroyed", is_done, "problem", holder->error));
         output_result(NULL, "  %s %-12s %s%s%s\n", kind, holder->name,
                       is_done ? "has no erased key" : "MAY STILL HAVE AN ERASED KEY",
-                      holder->problem[0] != 0 ? ": " : "", holder->problem);
+                      holder->error[0] != 0 ? ": " : "", holder->error);
     }
     return list;
 }
@@ -94,7 +94,7 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
 {
     json_t *list = json_array();
     char date[SR_RFC3339_CHARS];
-    if (status == NULL || status->record->legacy == NULL) {
+    if (status == NULL || status->state->legacy == NULL) {
         return list;
     }
     if (status->n_readable_backups > 0) {
@@ -117,18 +117,18 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
         output_result(NULL, "  target %-12s %s revision %" PRId64 ", until %s\n", backup->target,
                       name, backup->revision, sr_rfc3339_text(backup->expires_ms, date));
     }
-    for (size_t i = 0; i < status->record->n_former_clusters; i++) {
+    for (size_t i = 0; i < status->state->n_previous_clusters; i++) {
         output_result(NULL,
                       "backups of the former cluster %016" PRIx64
                       " may hold readable values of erased subjects\n",
-                      status->record->former_clusters[i]);
+                      status->state->previous_clusters[i]);
     }
     return list;
 }
 
 void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status)
 {
-    const Strongroom__ErasureRecord *record = status->record;
+    const Strongroom__ErasureState *record = status->state;
     json_t *patterns = json_array();
     json_t *hidden = json_array();
     json_t *pending = json_array();

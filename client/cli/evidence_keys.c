@@ -73,10 +73,10 @@ static void add_age(struct report *report, json_t *rows, const char *member,
                  report_json_text(key->kind), "fingerprint", report_json_text(key->fingerprint), "state",
                  report_json_text(key->state), "since", report_json_time(key->created_ms), "due",
                  report_json_time(key->due_ms));
-    if (*key->obstacle != 0) {
+    if (*key->blocked_reason != 0) {
         report_add_finding(report, REPORT_ATTENTION,
                      "The change of the %s key of %s does not go on: %s", key->kind, member,
-                     key->obstacle);
+                     key->blocked_reason);
     } else if (key->due_ms != 0 && key->due_ms < report->now_ms) {
         report_add_finding(report, REPORT_ATTENTION, "The %s key of %s is overdue.", key->kind,
                      member);
@@ -91,7 +91,7 @@ void report_key_rotation(struct report *report)
     report_add_audit_entries(report, REPORT_TOPIC_BACKUP_SECRET);
 }
 
-static void list_hidden(struct report *report, const Strongroom__ErasureRecord *record)
+static void list_hidden(struct report *report, const Strongroom__ErasureState *record)
 {
     if (record->n_hidden == 0) {
         return;
@@ -114,7 +114,7 @@ static void list_hidden(struct report *report, const Strongroom__ErasureRecord *
 static void list_readable(struct report *report,
                           const Strongroom__V1__ErasureStatusResponse *status)
 {
-    if (status->record->legacy != NULL && status->record->n_former_clusters > 0) {
+    if (status->state->legacy != NULL && status->state->n_previous_clusters > 0) {
         report_add_finding(
             report, REPORT_UNKNOWN,
             "Backups of the cluster that this one was restored from may hold readable values "
@@ -149,7 +149,7 @@ void report_erasure(struct report *report)
     if (status == NULL) {
         return;
     }
-    const Strongroom__ErasureRecord *record = status->record;
+    const Strongroom__ErasureState *record = status->state;
     if (record == NULL || record->n_patterns == 0) {
         report_add_finding(report, REPORT_ATTENTION,
                      "No subjects are named. A deleted record stays in backups until they expire.");

@@ -10,14 +10,14 @@
 #define RESTORE_TEST_DAYS_MAX 7
 
 /* The backup at @target that was tested last, with the result @passed; or NULL. */
-static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord *catalog,
+static const Strongroom__BackupEntry *last_test(const Strongroom__BackupCatalog *catalog,
                                                  const char *target, bool passed)
 {
-    const Strongroom__OffsiteEntry *last = NULL;
+    const Strongroom__BackupEntry *last = NULL;
     for (size_t i = 0; catalog != NULL && i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
-        if (strcmp(entry->target, target) == 0 && entry->proven == passed &&
-            entry->drilled_ms > (last != NULL ? last->drilled_ms : 0)) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        if (strcmp(entry->target, target) == 0 && entry->test_passed == passed &&
+            entry->tested_ms > (last != NULL ? last->tested_ms : 0)) {
             last = entry;
         }
     }
@@ -25,16 +25,16 @@ static const Strongroom__OffsiteEntry *last_test(const Strongroom__OffsiteRecord
 }
 
 static void add_target(struct report *report, json_t *rows,
-                       const Strongroom__OffsiteRecord *catalog,
-                       const Strongroom__V1__OffsiteTarget *target)
+                       const Strongroom__BackupCatalog *catalog,
+                       const Strongroom__V1__BackupTarget *target)
 {
-    const Strongroom__OffsiteEntry *success = last_test(catalog, target->name, true);
-    const Strongroom__OffsiteEntry *failure = last_test(catalog, target->name, false);
-    if (failure != NULL && (success == NULL || failure->drilled_ms > success->drilled_ms)) {
+    const Strongroom__BackupEntry *success = last_test(catalog, target->name, true);
+    const Strongroom__BackupEntry *failure = last_test(catalog, target->name, false);
+    if (failure != NULL && (success == NULL || failure->tested_ms > success->tested_ms)) {
         report_add_finding(report, REPORT_ATTENTION, "The last restore test at %s failed: %s",
-                     target->name, failure->drill_failure);
+                     target->name, failure->test_failure);
     }
-    if (success == NULL || success->drilled_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
+    if (success == NULL || success->tested_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
         report_add_finding(report, REPORT_ATTENTION,
                      "No restore from %s was proven in the last %d days.", target->name,
                      RESTORE_TEST_DAYS_MAX);
@@ -44,8 +44,8 @@ static void add_target(struct report *report, json_t *rows,
     }
     if (success != NULL) {
         report_add_row(rows, "{so so sI sI sI so so}", "target", report_json_text(target->name),
-                     "proven", report_json_time(success->drilled_ms), "took_ms",
-                     (json_int_t)success->drill_duration_ms, "revision", (json_int_t)success->revision,
+                     "proven", report_json_time(success->tested_ms), "took_ms",
+                     (json_int_t)success->test_duration_ms, "revision", (json_int_t)success->revision,
                      "bytes", (json_int_t)success->size, "locked_until",
                      report_json_time(success->locked_until_ms), "restorable_until",
                      report_json_time(target->restorable_until_ms));
@@ -54,8 +54,8 @@ static void add_target(struct report *report, json_t *rows,
 
 void report_restore_tests(struct report *report)
 {
-    const Strongroom__V1__OffsiteStatusResponse *status = report_call(
-        report, "OffsiteStatus", NULL, &strongroom__v1__offsite_status_response__descriptor);
+    const Strongroom__V1__BackupStatusResponse *status = report_call(
+        report, "BackupStatus", NULL, &strongroom__v1__backup_status_response__descriptor);
     if (status == NULL) {
         return;
     }
@@ -68,7 +68,7 @@ void report_restore_tests(struct report *report)
                  "Whether people still have a recovery key, only strongroom drill shows.");
     json_t *rows = report_add_table(report, "Restore tests", "strongroom snapshot list");
     for (size_t i = 0; i < status->n_targets; i++) {
-        add_target(report, rows, status->record, status->targets[i]);
+        add_target(report, rows, status->catalog, status->targets[i]);
     }
 }
 
@@ -84,7 +84,7 @@ static void add_zone(struct report *report, json_t *rows, const char *zone)
         if (strcmp(member->zone, zone) == 0) {
             json_array_append_new(lost, report_json_text(member_name(member)));
         } else {
-            left += is_voter && member->up && member->caught_up && !member->set_back;
+            left += is_voter && member->up && member->caught_up && !member->rolled_back;
         }
     }
     report_add_row(rows, "{so so si si sb}", "zone", report_json_text(zone), "members", lost,

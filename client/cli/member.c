@@ -79,7 +79,7 @@ static void warn_of_zones(struct sr_remote *remote, const Member *voter)
     size_t count = 1;
     for (size_t i = 0; members != NULL && i < members->n_members && i < SR_MEMBERS_MAX; i++) {
         const Member *other = members->members[i];
-        if (other->id != voter->id && other->wanted == STRONGROOM__V1__ROLE__VOTER) {
+        if (other->id != voter->id && other->desired_role == STRONGROOM__V1__ROLE__VOTER) {
             voters[count++] = (struct sr_zone_member){.zone = other->zone, .voter = true};
         }
     }

@@ -134,7 +134,7 @@ const char *member_name(const Member *member)
 
 const char *member_role(const Member *member)
 {
-    bool to_vote = member->wanted == STRONGROOM__V1__ROLE__VOTER;
+    bool to_vote = member->desired_role == STRONGROOM__V1__ROLE__VOTER;
     switch (member->role) {
     case STRONGROOM__V1__ROLE__VOTER:
         return "voter";
@@ -163,12 +163,12 @@ static void set_progress(struct output_table *table, size_t column, const Member
 {
     if (!members->has_progress) {
         output_table_set(table, column, "?");
-    } else if (member->image_total_bytes > 0) {
+    } else if (member->snapshot_total_bytes > 0) {
         output_table_set(table, column, "image %u%%",
-                         (unsigned)(100 * member->image_bytes / member->image_total_bytes));
+                         (unsigned)(100 * member->snapshot_bytes / member->snapshot_total_bytes));
     } else if (!member->up) {
         output_table_set(table, column, "down");
-    } else if (member->set_back) {
+    } else if (member->rolled_back) {
         output_table_set(table, column, "set back");
     } else if (member->caught_up) {
         output_table_set(table, column, "caught up");
@@ -223,10 +223,10 @@ void members_print_summary(const Members *members)
     } else {
         printf("leader            %s, zone %s\n", member_name(leader), leader->zone);
     }
-    if (members->has_progress && members->zones_survivable < 0) {
+    if (members->has_progress && members->zone_failure_tolerance < 0) {
         puts("zones survivable  none: there is no majority that is caught up");
     } else if (members->has_progress) {
-        printf("zones survivable  %d\n", members->zones_survivable);
+        printf("zones survivable  %d\n", members->zone_failure_tolerance);
     } else {
         puts("zones survivable  not known: no leader has told the progress of the members lately");
     }
@@ -285,7 +285,7 @@ static void print_member(struct sr_json *json, const Member *member, bool has_pr
     }
     sr_json_end(json, ']');
     sr_json_text(json, "role", role_name(member->role));
-    sr_json_text(json, "wanted", role_name(member->wanted));
+    sr_json_text(json, "wanted", role_name(member->desired_role));
     sr_json_bool(json, "started", member->started);
     if (has_progress) {
         sr_json_bool(json, "up", member->up);
@@ -294,13 +294,13 @@ static void print_member(struct sr_json *json, const Member *member, bool has_pr
         sr_json_null(json, "up");
         sr_json_null(json, "caught_up");
     }
-    sr_json_bool(json, "set_back", member->set_back);
+    sr_json_bool(json, "set_back", member->rolled_back);
     sr_json_number(json, "match_index", member->match_index);
     print_if_known(json, "lag_entries", member->up || member->match_index > 0, member->lag_entries);
     sr_json_text(json, "version", member->version);
     sr_json_number(json, "feature_level", member->feature_level);
-    sr_json_number(json, "image_bytes", member->image_bytes);
-    sr_json_number(json, "image_total_bytes", member->image_total_bytes);
+    sr_json_number(json, "image_bytes", member->snapshot_bytes);
+    sr_json_number(json, "image_total_bytes", member->snapshot_total_bytes);
     sr_json_end(json, '}');
 }
 
@@ -313,7 +313,7 @@ void members_print_json(const Members *members)
     output_json_id(&json, "answered_by", members->header == NULL ? 0 : members->header->member_id);
     sr_json_text(&json, "version", members->version);
     output_json_id(&json, "leader", members->leader);
-    sr_json_integer(&json, "zones_survivable", members->zones_survivable);
+    sr_json_integer(&json, "zones_survivable", members->zone_failure_tolerance);
     sr_json_bool(&json, "has_progress", members->has_progress);
     print_if_known(&json, "progress_age_ms", members->progress_age_ms != UINT64_MAX,
                    members->progress_age_ms);

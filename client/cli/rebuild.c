@@ -186,7 +186,7 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
     request.peer_address = old == NULL ? self->peer_address : old->peer_address;
     request.client_urls = self->client_urls;
     request.n_client_urls = self->client_urls_count;
-    request.learner = old != NULL && old->wanted == STRONGROOM__V1__ROLE__LEARNER;
+    request.learner = old != NULL && old->desired_role == STRONGROOM__V1__ROLE__LEARNER;
     request.force = rebuild->force;
     const Strongroom__V1__MemberAddResponse *response =
         (const Strongroom__V1__MemberAddResponse *)sr_remote_call(

@@ -34,7 +34,7 @@ static void put_names(json_t *object, const char *field, const char *title, char
 static bool report(const struct visit *visit)
 {
     const Strongroom__V1__ReloadResponse *response = (const void *)visit->response;
-    const char *error = response == NULL ? visit->err.text : response->refusal;
+    const char *error = response == NULL ? visit->err.text : response->rejection;
     bool done = response != NULL && *error == '\0';
     json_t *object = json_pack("{sssssbss*}", "member", visit->name, "endpoint", visit->url,
                                "reloaded", done, "error", done ? NULL : error);

@@ -91,7 +91,7 @@ static json_t *key_json(const Keys *keys, const Key *key)
                      "id", (int)key->id, "fingerprint", key->fingerprint, "source", key->source,
                      "state", key->state, "created_ms", (json_int_t)key->created_ms, "due_ms",
                      (json_int_t)key->due_ms, "uses", (json_int_t)key->uses, "percent",
-                     (int)key->percent, "obstacle", key->obstacle);
+                     (int)key->percent, "obstacle", key->blocked_reason);
 }
 
 static void print_active_key(const Keys *keys, const char *kind)
@@ -168,8 +168,8 @@ static void add_row(struct output_table *table, const Keys *keys, const Key *key
     output_table_set(table, USES, key->uses == 0 ? "-" : "%" PRIu64, key->uses);
     output_table_set(table, SOURCE, "%s", key->source);
     output_table_set(table, FINGERPRINT, "%s", key->fingerprint);
-    if (key->obstacle[0] != 0) {
-        output_warning("%s: %s key: %s", keys->node, key->kind, key->obstacle);
+    if (key->blocked_reason[0] != 0) {
+        output_warning("%s: %s key: %s", keys->node, key->kind, key->blocked_reason);
     }
 }
 
@@ -273,7 +273,7 @@ static bool wait_for_one(struct member_call *member_call)
             }
             sr_err_set(&member_call->err, SR_TIMEOUT, "data key %u of %s is %s, %u%% resealed%s%s",
                        previous->id, keys->node, previous->state, previous->percent,
-                       previous->obstacle[0] == 0 ? "" : ": ", previous->obstacle);
+                       previous->blocked_reason[0] == 0 ? "" : ": ", previous->blocked_reason);
             member_call->remote.advice = "the node goes on by itself: wait again";
         } else if (member_call->remote.code != STRONGROOM_UNAVAILABLE &&
                    member_call->remote.code != STRONGROOM_TIMEOUT) {

@@ -87,11 +87,11 @@ static int parse_options(int argc, char **argv, struct arguments *arguments)
 /* Ask for the catalogue. It lives in the remote's arena. */
 static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err *err)
 {
-    Strongroom__V1__OffsiteStatusRequest request = STRONGROOM__V1__OFFSITE_STATUS_REQUEST__INIT;
+    Strongroom__V1__BackupStatusRequest request = STRONGROOM__V1__BACKUP_STATUS_REQUEST__INIT;
     const BackupStatus *status = (const BackupStatus *)sr_remote_call(
-        remote, "OffsiteStatus", REMOTE_READ, &request.base,
-        &strongroom__v1__offsite_status_response__descriptor, NULL, err);
-    if (status != NULL && status->record == NULL) {
+        remote, "BackupStatus", REMOTE_READ, &request.base,
+        &strongroom__v1__backup_status_response__descriptor, NULL, err);
+    if (status != NULL && status->catalog == NULL) {
         (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue", remote->last_endpoint);
         return NULL;
     }
@@ -108,29 +108,29 @@ struct expected {
     int64_t revision; /* the backup must have it: one that had begun before may not */
 };
 
-static uint64_t count_completed(const Strongroom__OffsiteRecord *catalog, const char *target)
+static uint64_t count_completed(const Strongroom__BackupCatalog *catalog, const char *target)
 {
-    const Strongroom__OffsiteChain *chain = backup_find_chain(catalog, target, 'F');
+    const Strongroom__BackupChain *chain = backup_find_chain(catalog, target, 'F');
     return chain == NULL ? 0 : chain->completed;
 }
 
-static void init_expected(const Strongroom__V1__SnapshotNowResponse *response, struct expected *expected)
+static void init_expected(const Strongroom__V1__BackupCreateResponse *response, struct expected *expected)
 {
     for (size_t i = 0; i < response->n_targets && i < SR_BACKUP_TARGETS_MAX; i++) {
         (void)snprintf(expected->names[i], sizeof(expected->names[i]), "%s", response->targets[i]);
-        expected->completed[i] = count_completed(response->record, response->targets[i]);
+        expected->completed[i] = count_completed(response->catalog, response->targets[i]);
         expected->count++;
     }
     expected->revision = response->header == NULL ? 0 : response->header->revision;
 }
 
 /* Whether all wanted backups are there. If not, @err says why one is not. */
-static bool is_done(const struct expected *expected, const Strongroom__OffsiteRecord *catalog,
+static bool is_done(const struct expected *expected, const Strongroom__BackupCatalog *catalog,
                     struct sr_err *err)
 {
     for (size_t i = 0; i < expected->count; i++) {
         const char *target = expected->names[i];
-        const Strongroom__OffsiteChain *chain = backup_find_chain(catalog, target, 'F');
+        const Strongroom__BackupChain *chain = backup_find_chain(catalog, target, 'F');
         if (count_completed(catalog, target) <= expected->completed[i] ||
             chain->until_revision < expected->revision) {
             const char *failure = chain == NULL ? "" : chain->failure;
@@ -159,10 +159,10 @@ static int await_backups(struct arguments *arguments, const struct expected *exp
     while (sr_clock_monotonic_ns() < deadline_ns) {
         sr_arena_reset(&arguments->remote.arena);
         const BackupStatus *status = fetch_status(&arguments->remote, err);
-        if (status != NULL && is_done(expected, status->record, err)) {
+        if (status != NULL && is_done(expected, status->catalog, err)) {
             for (size_t i = 0; i < expected->count; i++) {
-                const Strongroom__OffsiteChain *chain =
-                    backup_find_chain(status->record, expected->names[i], 'F');
+                const Strongroom__BackupChain *chain =
+                    backup_find_chain(status->catalog, expected->names[i], 'F');
                 output_result(json_pack("{ss sI sI}", "target", expected->names[i], "snapshot",
                                         (json_int_t)chain->last_sequence, "revision",
                                         (json_int_t)chain->until_revision),
@@ -174,8 +174,8 @@ static int await_backups(struct arguments *arguments, const struct expected *exp
         warn_once("asking the cluster", status == NULL ? err->text : "",
                   last_warning[SR_BACKUP_TARGETS_MAX]);
         for (size_t i = 0; status != NULL && i < expected->count; i++) {
-            const Strongroom__OffsiteChain *chain =
-                backup_find_chain(status->record, expected->names[i], 'F');
+            const Strongroom__BackupChain *chain =
+                backup_find_chain(status->catalog, expected->names[i], 'F');
             warn_once(expected->names[i], chain == NULL ? "" : chain->failure, last_warning[i]);
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);
@@ -185,11 +185,11 @@ static int await_backups(struct arguments *arguments, const struct expected *exp
 
 static int create_backup(struct arguments *arguments, struct sr_err *err)
 {
-    Strongroom__V1__SnapshotNowRequest request = STRONGROOM__V1__SNAPSHOT_NOW_REQUEST__INIT;
-    const Strongroom__V1__SnapshotNowResponse *response =
-        (const Strongroom__V1__SnapshotNowResponse *)sr_remote_call(
-            &arguments->remote, "SnapshotNow", REMOTE_WHERE_ABLE, &request.base,
-            &strongroom__v1__snapshot_now_response__descriptor, NULL, err);
+    Strongroom__V1__BackupCreateRequest request = STRONGROOM__V1__BACKUP_CREATE_REQUEST__INIT;
+    const Strongroom__V1__BackupCreateResponse *response =
+        (const Strongroom__V1__BackupCreateResponse *)sr_remote_call(
+            &arguments->remote, "BackupCreate", REMOTE_WHERE_ABLE, &request.base,
+            &strongroom__v1__backup_create_response__descriptor, NULL, err);
     if (response == NULL) {
         return EXIT_FAILED;
     }
@@ -236,10 +236,10 @@ static int show_status(struct arguments *arguments, struct sr_err *err)
 
 static int remove_target(struct arguments *arguments, struct sr_err *err)
 {
-    Strongroom__V1__SnapshotForgetRequest request = STRONGROOM__V1__SNAPSHOT_FORGET_REQUEST__INIT;
+    Strongroom__V1__BackupRemoveTargetRequest request = STRONGROOM__V1__BACKUP_REMOVE_TARGET_REQUEST__INIT;
     request.target = (char *)(uintptr_t)arguments->target;
-    if (sr_remote_call(&arguments->remote, "SnapshotForget", REMOTE_CHANGE, &request.base,
-                       &strongroom__v1__snapshot_forget_response__descriptor, NULL, err) == NULL) {
+    if (sr_remote_call(&arguments->remote, "BackupRemoveTarget", REMOTE_CHANGE, &request.base,
+                       &strongroom__v1__backup_remove_target_response__descriptor, NULL, err) == NULL) {
         return EXIT_FAILED;
     }
     output_result(json_pack("{ss ss}", "done", "forgotten", "name", arguments->target),

@@ -27,7 +27,7 @@ static const char *time_text(char out[TIME_CHARS], uint64_t time_ms)
     return out;
 }
 
-const Strongroom__OffsiteChain *backup_find_chain(const Strongroom__OffsiteRecord *catalog,
+const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog *catalog,
                                                const char *target, char kind)
 {
     for (size_t i = 0; catalog != NULL && i < catalog->n_chain; i++) {
@@ -39,7 +39,7 @@ const Strongroom__OffsiteChain *backup_find_chain(const Strongroom__OffsiteRecor
     return NULL;
 }
 
-static const Strongroom__OffsiteClaim *find_claim(const Strongroom__OffsiteRecord *catalog,
+static const Strongroom__BackupClaim *find_claim(const Strongroom__BackupCatalog *catalog,
                                                 const char *target, char kind)
 {
     for (size_t i = 0; i < catalog->n_claim; i++) {
@@ -53,11 +53,11 @@ static const Strongroom__OffsiteClaim *find_claim(const Strongroom__OffsiteRecor
 
 /* ---- Snapshots ---- */
 
-static const char *test_status_text(const Strongroom__OffsiteEntry *entry)
+static const char *test_status_text(const Strongroom__BackupEntry *entry)
 {
     return entry->missing_ms > 0   ? "MISSING"
-           : entry->proven         ? "proven"
-           : entry->drilled_ms > 0 ? "FAILED"
+           : entry->test_passed         ? "proven"
+           : entry->tested_ms > 0 ? "FAILED"
                                    : "not yet";
 }
 
@@ -67,8 +67,8 @@ void backup_print_list(const BackupStatus *status, const char *target)
                                          "SIZE",   "RESTORED", "LOCKED UNTIL"};
     struct output_table table;
     output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
-    for (size_t i = 0; i < status->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = status->record->entry[i];
+    for (size_t i = 0; i < status->catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = status->catalog->entry[i];
         if (target != NULL && strcmp(entry->target, target) != 0) {
             continue;
         }
@@ -77,7 +77,7 @@ void backup_print_list(const BackupStatus *status, const char *target)
         output_table_set(&table, 0, "%s", entry->target);
         output_table_set(&table, 1, "%" PRIu64, entry->sequence);
         output_table_set(&table, 2, "%" PRId64, entry->revision);
-        output_table_set(&table, 3, "%s", time_text(text, entry->begun_ms));
+        output_table_set(&table, 3, "%s", time_text(text, entry->started_ms));
         output_table_set(&table, 4, "%s", text_size(entry->size, (char[TEXT_SIZE_CHARS]){0}));
         output_table_set(&table, 5, "%s", test_status_text(entry));
         output_table_set(&table, 6, "%s",
@@ -96,7 +96,7 @@ static void put_hex(struct sr_json *json, const char *name, const ProtobufCBinar
     sr_json_text(json, name, text);
 }
 
-static void put_entry(struct sr_json *json, const Strongroom__OffsiteEntry *entry)
+static void put_entry(struct sr_json *json, const Strongroom__BackupEntry *entry)
 {
     sr_json_begin(json, NULL, '{');
     sr_json_text(json, "target", entry->target);
@@ -105,14 +105,14 @@ static void put_entry(struct sr_json *json, const Strongroom__OffsiteEntry *entr
     sr_json_integer(json, "revision", entry->revision);
     sr_json_number(json, "index", entry->index);
     sr_json_number(json, "bytes", entry->size);
-    sr_json_number(json, "begun_ms", entry->begun_ms);
-    sr_json_number(json, "ended_ms", entry->ended_ms);
+    sr_json_number(json, "begun_ms", entry->started_ms);
+    sr_json_number(json, "ended_ms", entry->finished_ms);
     sr_json_number(json, "locked_until_ms", entry->locked_until_ms);
     sr_json_number(json, "missing_ms", entry->missing_ms);
-    sr_json_bool(json, "proven", entry->proven);
-    sr_json_number(json, "drilled_ms", entry->drilled_ms);
-    sr_json_number(json, "drill_duration_ms", entry->drill_duration_ms);
-    sr_json_text(json, "drill_failure", entry->drill_failure);
+    sr_json_bool(json, "proven", entry->test_passed);
+    sr_json_number(json, "drilled_ms", entry->tested_ms);
+    sr_json_number(json, "drill_duration_ms", entry->test_duration_ms);
+    sr_json_text(json, "drill_failure", entry->test_failure);
     put_hex(json, "archive_id", &entry->archive_id);
     put_hex(json, "manifest_sha256", &entry->manifest_sha256);
     put_hex(json, "state_hash", &entry->state_hash);
@@ -124,9 +124,9 @@ void backup_print_list_json(const BackupStatus *status, const char *target)
     struct sr_buf out = {0};
     struct sr_json json = {.out = &out};
     sr_json_begin(&json, NULL, '[');
-    for (size_t i = 0; i < status->record->n_entry; i++) {
-        if (target == NULL || strcmp(status->record->entry[i]->target, target) == 0) {
-            put_entry(&json, status->record->entry[i]);
+    for (size_t i = 0; i < status->catalog->n_entry; i++) {
+        if (target == NULL || strcmp(status->catalog->entry[i]->target, target) == 0) {
+            put_entry(&json, status->catalog->entry[i]);
         }
     }
     sr_json_end(&json, ']');
@@ -137,15 +137,15 @@ void backup_print_list_json(const BackupStatus *status, const char *target)
 
 static void print_chain(const BackupStatus *status, const char *target, char kind)
 {
-    const Strongroom__OffsiteChain *chain = backup_find_chain(status->record, target, kind);
-    const Strongroom__OffsiteClaim *claim = find_claim(status->record, target, kind);
+    const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
+    const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
     char text[TIME_CHARS];
     printf("  %s: ", kind == 'F' ? "snapshots" : "changes");
     if (chain == NULL || chain->completed == 0) {
         printf("none yet");
     } else {
         printf("last %s, at revision %" PRId64 "; %" PRIu64 " shipped, %" PRIu64 " failed",
-               time_text(text, chain->ended_ms), chain->until_revision, chain->completed,
+               time_text(text, chain->finished_ms), chain->until_revision, chain->completed,
                chain->failed);
     }
     if (claim != NULL && kind == 'F') {
@@ -159,14 +159,14 @@ static void print_chain(const BackupStatus *status, const char *target, char kin
 }
 
 /* The full backup of @target that was tested last. NULL: none was. */
-static const Strongroom__OffsiteEntry *last_tested(const Strongroom__OffsiteRecord *catalog,
+static const Strongroom__BackupEntry *last_tested(const Strongroom__BackupCatalog *catalog,
                                                     const char *target)
 {
-    const Strongroom__OffsiteEntry *found = NULL;
+    const Strongroom__BackupEntry *found = NULL;
     for (size_t i = 0; i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
-        if (strcmp(entry->target, target) == 0 && entry->drilled_ms > 0 &&
-            (found == NULL || entry->drilled_ms >= found->drilled_ms)) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        if (strcmp(entry->target, target) == 0 && entry->tested_ms > 0 &&
+            (found == NULL || entry->tested_ms >= found->tested_ms)) {
             found = entry;
         }
     }
@@ -175,29 +175,29 @@ static const Strongroom__OffsiteEntry *last_tested(const Strongroom__OffsiteReco
 
 static void print_restore_test(const BackupStatus *status, const char *target)
 {
-    const Strongroom__OffsiteEntry *last = last_tested(status->record, target);
+    const Strongroom__BackupEntry *last = last_tested(status->catalog, target);
     char text[TIME_CHARS];
     if (last == NULL) {
         puts("  drill: none yet");
-    } else if (last->proven) {
+    } else if (last->test_passed) {
         printf("  drill: snapshot %" PRIu64 " was restored %s, in %.1f s\n", last->sequence,
-               time_text(text, last->drilled_ms), (double)last->drill_duration_ms / 1000);
+               time_text(text, last->tested_ms), (double)last->test_duration_ms / 1000);
     } else {
         printf("  drill: snapshot %" PRIu64 " COULD NOT BE RESTORED %s: %s\n", last->sequence,
-               time_text(text, last->drilled_ms), last->drill_failure);
+               time_text(text, last->tested_ms), last->test_failure);
     }
 }
 
-static void print_target(const BackupStatus *status, const Strongroom__V1__OffsiteTarget *target)
+static void print_target(const BackupStatus *status, const Strongroom__V1__BackupTarget *target)
 {
     size_t count = 0;
     size_t tested = 0;
     size_t missing = 0;
-    for (size_t i = 0; i < status->record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = status->record->entry[i];
+    for (size_t i = 0; i < status->catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = status->catalog->entry[i];
         if (strcmp(entry->target, target->name) == 0) {
             count++;
-            tested += entry->proven ? 1 : 0;
+            tested += entry->test_passed ? 1 : 0;
             missing += entry->missing_ms > 0 ? 1 : 0;
         }
     }
@@ -222,23 +222,23 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Offsi
                time_text(text, target->restorable_from_ms),
                time_text(until, target->restorable_until_ms));
     }
-    if (target->displaced) {
+    if (target->prefix_conflict) {
         printf("  lies under %016" PRIx64
                ": backups signed by another key are stored under this cluster's ID, "
                "and are left untouched\n",
-               target->place);
+               target->prefix_id);
     }
     print_restore_test(status, target->name);
 }
 
 /* Of the @index-th key before the one of now, from the newest; "": there are no more. */
-static void previous_fingerprint(const Strongroom__OffsiteRecord *catalog, size_t index,
+static void previous_fingerprint(const Strongroom__BackupCatalog *catalog, size_t index,
                                char out[SR_FINGERPRINT_CHARS + 1])
 {
     *out = 0;
-    if (index < catalog->n_former &&
-        catalog->former[catalog->n_former - 1 - index]->public_key.len == SR_SIGNING_BYTES) {
-        sr_fingerprint(catalog->former[catalog->n_former - 1 - index]->public_key.data, out);
+    if (index < catalog->n_retired_keys &&
+        catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.len == SR_SIGNING_BYTES) {
+        sr_fingerprint(catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.data, out);
     }
 }
 
@@ -246,7 +246,7 @@ static void print_signer(const BackupStatus *status)
 {
     char previous[SR_FINGERPRINT_CHARS + 1];
     printf("signed by: %s\n", status->fingerprint);
-    previous_fingerprint(status->record, 0, previous);
+    previous_fingerprint(status->catalog, 0, previous);
     if (*previous != 0) {
         printf("  before the last key rotation: %s\n", previous);
     }
@@ -258,7 +258,7 @@ void backup_print_status(const BackupStatus *status)
         puts("this node ships nothing: its configuration has no offsite section");
         return;
     }
-    if (status->record->epoch == 0) {
+    if (status->catalog->epoch == 0) {
         puts("the cluster has no off-site record yet");
         return;
     }
@@ -272,13 +272,13 @@ void backup_print_status(const BackupStatus *status)
 
 static void put_chain(struct sr_json *json, const BackupStatus *status, const char *target, char kind)
 {
-    const Strongroom__OffsiteChain *chain = backup_find_chain(status->record, target, kind);
-    const Strongroom__OffsiteClaim *claim = find_claim(status->record, target, kind);
+    const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
+    const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
     sr_json_begin(json, kind == 'F' ? "snapshots" : "changes", '{');
     if (chain != NULL) {
         sr_json_number(json, "last_sequence", chain->last_sequence);
         sr_json_integer(json, "revision", chain->until_revision);
-        sr_json_number(json, "ended_ms", chain->ended_ms);
+        sr_json_number(json, "ended_ms", chain->finished_ms);
         sr_json_number(json, "completed", chain->completed);
         sr_json_number(json, "failed", chain->failed);
         sr_json_number(json, "failed_ms", chain->failed_ms);
@@ -291,15 +291,15 @@ static void put_chain(struct sr_json *json, const BackupStatus *status, const ch
     sr_json_end(json, '}');
 }
 
-static void put_restore_test(struct sr_json *json, const Strongroom__OffsiteEntry *last)
+static void put_restore_test(struct sr_json *json, const Strongroom__BackupEntry *last)
 {
     sr_json_begin(json, "drill", '{');
     if (last != NULL) {
         sr_json_number(json, "sequence", last->sequence);
-        sr_json_bool(json, "good", last->proven);
-        sr_json_number(json, "ended_ms", last->drilled_ms);
-        sr_json_number(json, "duration_ms", last->drill_duration_ms);
-        sr_json_text(json, "failure", last->drill_failure);
+        sr_json_bool(json, "good", last->test_passed);
+        sr_json_number(json, "ended_ms", last->tested_ms);
+        sr_json_number(json, "duration_ms", last->test_duration_ms);
+        sr_json_text(json, "failure", last->test_failure);
     }
     sr_json_end(json, '}');
 }
@@ -309,19 +309,19 @@ void backup_print_status_json(const BackupStatus *status)
     struct sr_buf out = {0};
     struct sr_json json = {.out = &out};
     sr_json_begin(&json, NULL, '{');
-    sr_json_number(&json, "epoch", status->record->epoch);
+    sr_json_number(&json, "epoch", status->catalog->epoch);
     sr_json_text(&json, "fingerprint", status->fingerprint);
     sr_json_begin(&json, "former_fingerprints", '[');
-    for (size_t i = 0; i < status->record->n_former; i++) {
+    for (size_t i = 0; i < status->catalog->n_retired_keys; i++) {
         char previous[SR_FINGERPRINT_CHARS + 1];
-        previous_fingerprint(status->record, i, previous);
+        previous_fingerprint(status->catalog, i, previous);
         sr_json_text(&json, NULL, previous);
     }
     sr_json_end(&json, ']');
     sr_json_number(&json, "next_ms", status->next_ms);
     sr_json_begin(&json, "targets", '[');
     for (size_t i = 0; i < status->n_targets; i++) {
-        const Strongroom__V1__OffsiteTarget *target = status->targets[i];
+        const Strongroom__V1__BackupTarget *target = status->targets[i];
         sr_json_begin(&json, NULL, '{');
         sr_json_text(&json, "name", target->name);
         sr_json_text(&json, "url", target->url);
@@ -330,9 +330,9 @@ void backup_print_status_json(const BackupStatus *status)
         sr_json_integer(&json, "lag_revisions", target->lag_revisions);
         sr_json_number(&json, "restorable_from_ms", target->restorable_from_ms);
         sr_json_number(&json, "restorable_until_ms", target->restorable_until_ms);
-        output_json_id(&json, "place", target->place);
-        sr_json_bool(&json, "displaced", target->displaced);
-        put_restore_test(&json, last_tested(status->record, target->name));
+        output_json_id(&json, "place", target->prefix_id);
+        sr_json_bool(&json, "displaced", target->prefix_conflict);
+        put_restore_test(&json, last_tested(status->catalog, target->name));
         put_chain(&json, status, target->name, 'F');
         put_chain(&json, status, target->name, 'C');
         sr_json_end(&json, '}');

@@ -7,7 +7,7 @@
 
 #include "proto/strongroom.pb-c.h"
 
-typedef Strongroom__V1__OffsiteStatusResponse BackupStatus;
+typedef Strongroom__V1__BackupStatusResponse BackupStatus;
 
 /* The full backups of @target (NULL: of all targets), the oldest first. */
 void backup_print_list(const BackupStatus *status, const char *target);
@@ -17,7 +17,7 @@ void backup_print_status(const BackupStatus *status);
 void backup_print_status_json(const BackupStatus *status);
 
 /* The chain of @target; @kind is 'F' for full backups or 'C' for changes. NULL: there is none. */
-const Strongroom__OffsiteChain *backup_find_chain(const Strongroom__OffsiteRecord *catalog,
+const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog *catalog,
                                                const char *target, char kind);
 
 #endif

@@ -48,7 +48,7 @@ static int check_member(struct wait *wait, const Members *members, const Member 
     if (!members->has_progress || members->progress_age_ms > FRESH_MS) {
         return not_ready(wait, member, "it runs, but has not heard from a leader yet");
     }
-    if (member->role != member->wanted) {
+    if (member->role != member->desired_role) {
         return not_ready(wait, member, "it is not a voter yet");
     }
     if (!member->caught_up) {

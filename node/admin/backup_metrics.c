@@ -46,7 +46,7 @@ static void put_jobs(const struct sr_backup_page *backup, const char *name, cons
     }
 }
 
-static const Strongroom__OffsiteChain *chain_of(const struct sr_backup_page *backup,
+static const Strongroom__BackupChain *chain_of(const struct sr_backup_page *backup,
                                                 const struct sr_backup_target *target,
                                                 enum sr_archive_kind kind)
 {
@@ -57,18 +57,18 @@ static bool last_success(const struct sr_backup_page *backup,
                          const struct sr_backup_target *target, enum sr_archive_kind kind,
                          double *ret)
 {
-    const Strongroom__OffsiteChain *chain = chain_of(backup, target, kind);
-    *ret = chain == NULL ? 0 : (double)chain->ended_ms / 1000;
+    const Strongroom__BackupChain *chain = chain_of(backup, target, kind);
+    *ret = chain == NULL ? 0 : (double)chain->finished_ms / 1000;
     return true;
 }
 
 static bool age(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                 enum sr_archive_kind kind, double *ret)
 {
-    const Strongroom__OffsiteChain *chain = chain_of(backup, target, kind);
-    bool known = chain != NULL && chain->ended_ms > 0;
-    *ret = known && backup->now_ms > chain->ended_ms
-               ? (double)(backup->now_ms - chain->ended_ms) / 1000
+    const Strongroom__BackupChain *chain = chain_of(backup, target, kind);
+    bool known = chain != NULL && chain->finished_ms > 0;
+    *ret = known && backup->now_ms > chain->finished_ms
+               ? (double)(backup->now_ms - chain->finished_ms) / 1000
                : 0;
     return known;
 }
@@ -76,7 +76,7 @@ static bool age(const struct sr_backup_page *backup, const struct sr_backup_targ
 static bool bytes(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                   enum sr_archive_kind kind, double *ret)
 {
-    const Strongroom__OffsiteEntry *newest =
+    const Strongroom__BackupEntry *newest =
         kind == SR_ARCHIVE_FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
     *ret = newest != NULL ? (double)newest->size
                           : (double)sr_gauge_read(&job_of(target, kind)->last_bytes);
@@ -86,11 +86,11 @@ static bool bytes(const struct sr_backup_page *backup, const struct sr_backup_ta
 static bool duration(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                      enum sr_archive_kind kind, double *ret)
 {
-    const Strongroom__OffsiteEntry *newest =
+    const Strongroom__BackupEntry *newest =
         kind == SR_ARCHIVE_FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
     int64_t own = sr_gauge_read(&job_of(target, kind)->last_duration_ms);
-    bool has_duration = newest != NULL && newest->ended_ms > newest->begun_ms;
-    *ret = (has_duration ? (double)(newest->ended_ms - newest->begun_ms) : (double)own) / 1000;
+    bool has_duration = newest != NULL && newest->finished_ms > newest->started_ms;
+    *ret = (has_duration ? (double)(newest->finished_ms - newest->started_ms) : (double)own) / 1000;
     return true;
 }
 
@@ -181,7 +181,7 @@ static bool full_missing(const struct sr_backup_page *backup,
 {
     *ret = 0;
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
+        const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
         *ret += entry->missing_ms != 0 && strcmp(entry->target, target->name) == 0 ? 1 : 0;
     }
     return kind == SR_ARCHIVE_FULL;
@@ -198,8 +198,8 @@ static bool prefix_conflict(const struct sr_backup_page *backup, const struct sr
 static bool last_test_success(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                         enum sr_archive_kind kind, double *ret)
 {
-    const Strongroom__OffsiteEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
-    *ret = entry == NULL ? 0 : (double)entry->drilled_ms / 1000;
+    const Strongroom__BackupEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
+    *ret = entry == NULL ? 0 : (double)entry->tested_ms / 1000;
     return kind == SR_ARCHIVE_FULL;
 }
 
@@ -207,8 +207,8 @@ static bool test_duration(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, enum sr_archive_kind kind,
                            double *ret)
 {
-    const Strongroom__OffsiteEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
-    *ret = entry == NULL ? 0 : (double)entry->drill_duration_ms / 1000;
+    const Strongroom__BackupEntry *entry = sr_backup_newest(backup->catalog, target->name, true);
+    *ret = entry == NULL ? 0 : (double)entry->test_duration_ms / 1000;
     return kind == SR_ARCHIVE_FULL && entry != NULL;
 }
 

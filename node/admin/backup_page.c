@@ -26,7 +26,7 @@ bool sr_backup_page_open(const struct sr_admin_options *node, struct sr_backup_p
 void sr_backup_page_close(struct sr_backup_page *backup)
 {
     if (backup->catalog != NULL) {
-        strongroom__offsite_record__free_unpacked(backup->catalog, NULL);
+        strongroom__backup_catalog__free_unpacked(backup->catalog, NULL);
     }
 }
 
@@ -36,10 +36,10 @@ void sr_backup_page_count(const struct sr_backup_page *backup, const char *targe
     *ret_count = 0;
     *ret_untested = 0;
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
+        const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
         if (strcmp(entry->target, target) == 0) {
             (*ret_count)++;
-            *ret_untested += entry->proven ? 0 : 1;
+            *ret_untested += entry->test_passed ? 0 : 1;
         }
     }
 }
@@ -47,8 +47,8 @@ void sr_backup_page_count(const struct sr_backup_page *backup, const char *targe
 static void put_chain(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                       enum sr_archive_kind kind, struct sr_json *json)
 {
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(backup->catalog, target->name, kind);
-    const Strongroom__OffsiteClaim *claim = sr_backup_claim(backup->catalog, target->name, kind);
+    const Strongroom__BackupChain *chain = sr_backup_chain(backup->catalog, target->name, kind);
+    const Strongroom__BackupClaim *claim = sr_backup_claim(backup->catalog, target->name, kind);
     sr_json_line(json, "   ");
     sr_json_begin(json, kind == SR_ARCHIVE_FULL ? "snapshots" : "changes", '{');
     if (claim == NULL) {
@@ -59,7 +59,7 @@ static void put_chain(const struct sr_backup_page *backup, const struct sr_backu
     sr_json_number(json, "last_sequence", chain == NULL ? 0 : chain->last_sequence);
     if (chain != NULL) {
         sr_json_integer(json, "revision", chain->until_revision);
-        sr_json_number(json, "ended_ms", chain->ended_ms);
+        sr_json_number(json, "ended_ms", chain->finished_ms);
         sr_json_number(json, "completed", chain->completed);
         sr_json_number(json, "failed", chain->failed);
         sr_json_text(json, "failure", chain->failure);
@@ -70,7 +70,7 @@ static void put_chain(const struct sr_backup_page *backup, const struct sr_backu
 static void put_target(const struct sr_backup_page *backup, const struct sr_backup_target *target,
                        struct sr_json *json)
 {
-    const Strongroom__OffsiteEntry *tested = sr_backup_newest(backup->catalog, target->name, true);
+    const Strongroom__BackupEntry *tested = sr_backup_newest(backup->catalog, target->name, true);
     size_t count = 0;
     size_t untested = 0;
     sr_backup_page_count(backup, target->name, &count, &untested);
@@ -80,7 +80,7 @@ static void put_target(const struct sr_backup_page *backup, const struct sr_back
     sr_json_text(json, "region", target->region);
     sr_json_number(json, "count", count);
     sr_json_number(json, "unproven", untested);
-    sr_json_number(json, "last_proven_restore_ms", tested == NULL ? 0 : tested->drilled_ms);
+    sr_json_number(json, "last_proven_restore_ms", tested == NULL ? 0 : tested->tested_ms);
     sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->incremental->lag_ms));
     sr_json_integer(json, "lag_revisions", (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
     sr_restore_tests_page(backup, target, json);

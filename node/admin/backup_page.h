@@ -13,7 +13,7 @@
 /* What both pages need, read once. */
 struct sr_backup_page {
     struct sr_backup_scheduler_view view;
-    Strongroom__OffsiteRecord *catalog; /* NULL: it could not be read */
+    Strongroom__BackupCatalog *catalog; /* NULL: it could not be read */
     uint64_t now_ms;
     uint64_t cluster_id;
 };

@@ -61,10 +61,10 @@ static long long value_of(const struct sr_admin_members *view,
 static void put_column(const struct sr_admin_members *view, const char *name, const char *help,
                        enum column column, struct sr_buf *page)
 {
-    const Strongroom__ClusterRecord *record = view->record;
+    const Strongroom__Membership *record = view->record;
     sr_exposition_header(page, name, help, SR_FAMILY_GAUGE);
     for (size_t i = 0; record != NULL && i < record->n_members; i++) {
-        const Strongroom__MemberRecord *member = record->members[i];
+        const Strongroom__MemberInfo *member = record->members[i];
         const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
         if (progress == NULL || value_of(view, progress, column) < 0) {
             continue;
@@ -83,7 +83,7 @@ static void put_column(const struct sr_admin_members *view, const char *name, co
 
 static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
 {
-    const Strongroom__ClusterRecord *record = view->record;
+    const Strongroom__Membership *record = view->record;
     sr_exposition_header(page, "alarm", "1 for each alarm that is raised.", SR_FAMILY_GAUGE);
     for (size_t i = 0; record != NULL && i < record->n_alarms; i++) {
         struct sr_buf labels = {0};

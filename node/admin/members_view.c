@@ -34,7 +34,7 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
 void sr_admin_members_free(struct sr_admin_members *view)
 {
     if (view->record != NULL) {
-        strongroom__cluster_record__free_unpacked(view->record, NULL);
+        strongroom__membership__free_unpacked(view->record, NULL);
     }
 }
 

@@ -11,14 +11,14 @@
 #include "node/admin/exposition.h"
 
 /* The full backup of @target that was tested last. NULL: none was. */
-static const Strongroom__OffsiteEntry *last_tested(const struct sr_backup_page *backup,
+static const Strongroom__BackupEntry *last_tested(const struct sr_backup_page *backup,
                                                     const char *target)
 {
-    const Strongroom__OffsiteEntry *found = NULL;
+    const Strongroom__BackupEntry *found = NULL;
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
-        if (strcmp(entry->target, target) == 0 && entry->drilled_ms > 0 &&
-            (found == NULL || entry->drilled_ms >= found->drilled_ms)) {
+        const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
+        if (strcmp(entry->target, target) == 0 && entry->tested_ms > 0 &&
+            (found == NULL || entry->tested_ms >= found->tested_ms)) {
             found = entry;
         }
     }
@@ -31,8 +31,8 @@ typedef bool (*test_value)(const struct sr_backup_page *backup,
 static bool last_successful(const struct sr_backup_page *backup,
                             const struct sr_backup_target *target, long long *ret)
 {
-    const Strongroom__OffsiteEntry *last = last_tested(backup, target->name);
-    *ret = last != NULL && last->proven ? 1 : 0;
+    const Strongroom__BackupEntry *last = last_tested(backup, target->name);
+    *ret = last != NULL && last->test_passed ? 1 : 0;
     return last != NULL;
 }
 
@@ -132,16 +132,16 @@ void sr_restore_tests_metrics(const struct sr_backup_page *backup, struct sr_buf
 void sr_restore_tests_page(const struct sr_backup_page *backup,
                            const struct sr_backup_target *target, struct sr_json *json)
 {
-    const Strongroom__OffsiteEntry *last = last_tested(backup, target->name);
+    const Strongroom__BackupEntry *last = last_tested(backup, target->name);
     sr_json_begin(json, "drill", '{');
     sr_json_bool(json, "drilling",
                  target->tests != NULL && sr_gauge_read(&target->tests->in_progress) != 0);
     if (last != NULL) {
         sr_json_number(json, "sequence", last->sequence);
-        sr_json_bool(json, "good", last->proven);
-        sr_json_number(json, "ended_ms", last->drilled_ms);
-        sr_json_number(json, "duration_ms", last->drill_duration_ms);
-        sr_json_text(json, "failure", last->drill_failure);
+        sr_json_bool(json, "good", last->test_passed);
+        sr_json_number(json, "ended_ms", last->tested_ms);
+        sr_json_number(json, "duration_ms", last->test_duration_ms);
+        sr_json_text(json, "failure", last->test_failure);
     }
     sr_json_end(json, '}');
 }

@@ -26,10 +26,10 @@
 
 _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256");
 
-const Strongroom__LoginRules *service_login_rules(const struct sr_service *service)
+const Strongroom__LoginPolicy *service_login_rules(const struct sr_service *service)
 {
-    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
-    return record->rules != NULL ? record->rules : &service->context->login_rules;
+    const Strongroom__AuthState *record = sr_access_auth_state(service->access);
+    return record->policy != NULL ? record->policy : &service->context->login_rules;
 }
 
 void service_access_catch_up(struct sr_service *service)
@@ -47,9 +47,9 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
 bool api_session_is_valid(const struct sr_service *service, const struct sr_user_session *session,
                            uint64_t now_ms)
 {
-    const Strongroom__LoginRules *rules = service_login_rules(service);
-    return time_since(session->used_ms, now_ms) <= rules->token_idle_ms &&
-           time_since(session->record->login_ms, now_ms) <= rules->token_age_ms;
+    const Strongroom__LoginPolicy *rules = service_login_rules(service);
+    return time_since(session->used_ms, now_ms) <= rules->token_idle_timeout_ms &&
+           time_since(session->record->login_ms, now_ms) <= rules->token_max_age_ms;
 }
 
 /* The user of @token. NULL: it is none, or no longer one. */
@@ -76,12 +76,12 @@ enum sr_api_error service_identify(struct sr_service *service, const struct sr_c
     }
     bool has_token = call->token[0] != 0;
     const char *name = has_token ? user_of_token(service, call->token) : call->actor;
-    const Strongroom__UserRecord *user = name == NULL ? NULL : sr_access_user(access, name);
+    const Strongroom__User *user = name == NULL ? NULL : sr_access_user(access, name);
     if (user == NULL) {
         return has_token ? SR_API_INVALID_TOKEN : SR_API_USER_EMPTY;
     }
     ret->user = user->name;
-    ret->since = has_token ? user->since : 0;
+    ret->password_revision = has_token ? user->password_revision : 0;
     return SR_API_NONE;
 }
 

@@ -13,19 +13,19 @@
 
 /* Whether the change needs no check: it will fail anyway, changes nothing, or is about a place that
  * no node has taken yet, or there is no other member. */
-static bool is_harmless(const Strongroom__ClusterRecord *record,
-                        const Strongroom__MemberRecord *known, const char *address)
+static bool is_harmless(const Strongroom__Membership *record,
+                        const Strongroom__MemberInfo *known, const char *address)
 {
     return known == NULL || known->feature_level == 0 || record->n_members == 1 ||
            !sr_is_address(address) || strcmp(known->peer_address, address) == 0;
 }
 
 bool service_address_check(struct sr_service *service, struct sr_call *call,
-                           const Strongroom__ClusterRecord *record, uint64_t member,
+                           const Strongroom__Membership *record, uint64_t member,
                            const char *address, bool forced)
 {
     const struct sr_service_context *context = service->context;
-    const Strongroom__MemberRecord *known = service_record_find(record, member);
+    const Strongroom__MemberInfo *known = service_record_find(record, member);
     if (is_harmless(record, known, address)) {
         return true;
     }

@@ -29,17 +29,17 @@ size_t service_alarms(const struct sr_service *service, Etcdserverpb__AlarmType 
     bool own = matches_type(type, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !service_has_space(context);
     size_t count = 0;
     if (sr_store_alarms(context->store) != 0) {
-        Strongroom__ClusterRecord *record = service_record(service);
+        Strongroom__Membership *record = service_record(service);
         sr_check(record->n_alarms <= SR_ALARMS_MAX);
         for (size_t i = 0; i < record->n_alarms; i++) {
-            const Strongroom__AlarmRecord *alarm = record->alarms[i];
+            const Strongroom__AlarmInfo *alarm = record->alarms[i];
             if (matches_type(type, alarm->alarm)) {
                 fill_alarm(&out[count++], alarm->member_id, (Etcdserverpb__AlarmType)alarm->alarm);
                 own = own && (alarm->member_id != context->member_id ||
                               alarm->alarm != ETCDSERVERPB__ALARM_TYPE__NOSPACE);
             }
         }
-        strongroom__cluster_record__free_unpacked(record, NULL);
+        strongroom__membership__free_unpacked(record, NULL);
     }
     if (own) {
         fill_alarm(&out[count++], context->member_id, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
@@ -78,11 +78,11 @@ static void reply_change(struct sr_service *service, struct sr_call *call, uint6
 static void change_alarm(struct sr_service *service, struct sr_call *call,
                          const Etcdserverpb__AlarmRequest *request, bool raise)
 {
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
+    Strongroom__Membership *record = service_change_open(service, call);
     if (record == NULL) {
         return;
     }
-    Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
     alarm.member_id = request->memberid;
     alarm.alarm = (uint32_t)request->alarm;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
@@ -95,7 +95,7 @@ static void change_alarm(struct sr_service *service, struct sr_call *call,
     }
     service_change(service, call, record, &change,
                    &(struct service_change){.finish = reply_change, .member = request->memberid});
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 void service_alarm(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)

@@ -40,7 +40,7 @@ struct sr_service_context {
     size_t administrator_count;
     struct sr_passwords *passwords; /* threads for them */
     /* Of this node's configuration. The leader makes them those of the cluster. */
-    Strongroom__LoginRules login_rules;
+    Strongroom__LoginPolicy login_rules;
     Strongroom__V1__AuditPolicy audit; /* what this node's configuration asks for */
     int zones_min; /* no change may leave a cluster that cannot lose this many zones */
     /* How far the members are, as the leader told @ret_age_ms ago. Returns how many members there

@@ -25,7 +25,7 @@ void service_audit_close(struct sr_service *service)
     sr_free(service->audit);
 }
 
-const Strongroom__V1__AuditRecord *service_audit_record(struct sr_service *service)
+const Strongroom__V1__AuditState *service_audit_record(struct sr_service *service)
 {
     struct service_audit *audit = service->audit;
     if (audit->record == NULL ||
@@ -58,7 +58,7 @@ static void name_operation(const char *path, struct sr_buf *out)
                                             {"Auth/RoleGrantPermission", "auth.role_grant"},
                                             {"Auth/RoleRevokePermission", "auth.role_revoke"},
                                             {"Cluster/UserUnlock", "auth.unlock"},
-                                            {"Cluster/SnapshotForget", "offsite.forget"},
+                                            {"Cluster/BackupRemoveTarget", "offsite.forget"},
                                             {"Cluster/MemberAdd", "cluster.add"},
                                             {"Cluster/MemberRemove", "cluster.remove"},
                                             {"Cluster/MemberUpdate", "cluster.update"},
@@ -99,7 +99,7 @@ const char *service_audit_describe(struct sr_service *service, const struct sr_c
     name_operation(call->path, &description->operation);
     if (message != NULL && message->descriptor == &etcdserverpb__authenticate_request__descriptor) {
         /* Who does not exist may be a password in the wrong field. */
-        const Strongroom__UserRecord *user = sr_access_user(
+        const Strongroom__User *user = sr_access_user(
             service->access, ((const Etcdserverpb__AuthenticateRequest *)message)->name);
         return user != NULL ? user->name : "";
     }
@@ -118,7 +118,7 @@ enum sr_api_error service_audit_propose(struct sr_service *service, const struct
                                         const struct service_pending *pending)
 {
     struct sr_audit_description *description = &service->audit->description;
-    Strongroom__V1__AuditNote note = STRONGROOM__V1__AUDIT_NOTE__INIT;
+    Strongroom__V1__AuditEvent note = STRONGROOM__V1__AUDIT_EVENT__INIT;
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     sr_audit_detail(description, "node", "%llx", (unsigned long long)service->context->member_id);
@@ -128,8 +128,8 @@ enum sr_api_error service_audit_propose(struct sr_service *service, const struct
     note.outcome = service_unconst(outcome);
     note.detail = (ProtobufCBinaryData){description->detail.size, description->detail.data};
     note.keys = (ProtobufCBinaryData){description->keys.size, description->keys.data};
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE;
-    change.note = &note;
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
+    change.event = &note;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
     command.audit = &change;
     command.origin = pending != NULL ? service->origin : service->own_origin;
@@ -169,8 +169,8 @@ enum sr_api_error service_audit_await(struct sr_service *service, struct sr_call
 
 static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes keys)
 {
-    for (size_t i = 0; i < policy->n_reads; i++) {
-        if (sr_audit_keys_touch(keys, sr_bytes_of(policy->reads[i]), true)) {
+    for (size_t i = 0; i < policy->n_read_prefixes; i++) {
+        if (sr_audit_keys_touch(keys, sr_bytes_of(policy->read_prefixes[i]), true)) {
             return true;
         }
     }
@@ -257,7 +257,7 @@ bool service_audit_admits(struct sr_service *service, struct sr_call *call,
     bool is_flagged = (flags & (AUDITED | NOTED)) != 0;
     bool is_on = service_audit_is_on(service);
     /* It has not begun, or this node has not applied that again since its start. */
-    if (!is_on && service->context->audit.n_reads > 0 && observes_audited_keys(service, message)) {
+    if (!is_on && service->context->audit.n_read_prefixes > 0 && observes_audited_keys(service, message)) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                      "strongroom: this read must be recorded, and the audit has not begun: try "
                      "again, and see that all members run at feature level 7");

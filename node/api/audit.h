@@ -17,7 +17,7 @@
 #define SERVICE_AUDIT_BUDGETS 128
 
 struct service_audit {
-    Strongroom__V1__AuditRecord *record;
+    Strongroom__V1__AuditState *record;
     struct sr_audit_description description; /* of the note in the making */
     uint64_t refilled_ns;
     struct service_audit_budget {
@@ -34,7 +34,7 @@ void service_audit_init(struct sr_service *service);
 void service_audit_close(struct sr_service *service);
 
 /* The record, valid until the next call of any function here. */
-const Strongroom__V1__AuditRecord *service_audit_record(struct sr_service *service);
+const Strongroom__V1__AuditState *service_audit_record(struct sr_service *service);
 bool service_audit_is_on(struct sr_service *service);
 
 /* Whether reads of any key in @interval are audited. */

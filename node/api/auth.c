@@ -110,7 +110,7 @@ void service_auth_status(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_INVALID_TOKEN);
         return;
     }
-    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
+    const Strongroom__AuthState *record = sr_access_auth_state(service->access);
     Etcdserverpb__AuthStatusResponse response = ETCDSERVERPB__AUTH_STATUS_RESPONSE__INIT;
     response.enabled = record->enabled;
     response.authrevision = record->revision;
@@ -127,7 +127,7 @@ void service_user_get(struct sr_service *service, struct sr_call *call, Protobuf
         return;
     }
     enum sr_api_error error = service_identify(service, call, &caller);
-    const Strongroom__UserRecord *user = sr_access_user(service->access, request->name);
+    const Strongroom__User *user = sr_access_user(service->access, request->name);
     if (error == SR_API_NONE && strcmp(caller.user, request->name) != 0) {
         error = service_permits_root(service, call);
     }
@@ -148,7 +148,7 @@ void service_user_list(struct sr_service *service, struct sr_call *call, Protobu
     if (!service_is_caught_up(service, call)) {
         return;
     }
-    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
+    const Strongroom__AuthState *record = sr_access_auth_state(service->access);
     Etcdserverpb__AuthUserListResponse response = ETCDSERVERPB__AUTH_USER_LIST_RESPONSE__INIT;
     response.users = sr_calloc(record->n_users + 1, sizeof(char *));
     response.n_users = record->n_users;
@@ -165,7 +165,7 @@ static enum sr_api_error may_see_role(struct sr_service *service, const struct s
 {
     Strongroom__Caller caller;
     enum sr_api_error error = service_identify(service, call, &caller);
-    const Strongroom__UserRecord *user =
+    const Strongroom__User *user =
         error == SR_API_NONE ? sr_access_user(service->access, caller.user) : NULL;
     for (size_t i = 0; user != NULL && i < user->n_roles; i++) {
         if (strcmp(user->roles[i], role) == 0) {
@@ -183,7 +183,7 @@ void service_role_get(struct sr_service *service, struct sr_call *call, Protobuf
         return;
     }
     enum sr_api_error error = may_see_role(service, call, request->role);
-    const Strongroom__RoleRecord *role = sr_access_role(service->access, request->role);
+    const Strongroom__Role *role = sr_access_role(service->access, request->role);
     error = error == SR_API_NONE && role == NULL ? SR_API_ROLE_NOT_FOUND : error;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
@@ -210,7 +210,7 @@ void service_role_list(struct sr_service *service, struct sr_call *call, Protobu
     if (!service_is_caught_up(service, call)) {
         return;
     }
-    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
+    const Strongroom__AuthState *record = sr_access_auth_state(service->access);
     Etcdserverpb__AuthRoleListResponse response = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
     response.roles = sr_calloc(record->n_roles + 1, sizeof(char *));
     response.n_roles = record->n_roles;

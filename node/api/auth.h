@@ -35,7 +35,7 @@ enum sr_api_error service_permits_export(struct sr_service *service, const struc
 void service_fill_caller(struct sr_service *service, const struct sr_call *call,
                          Strongroom__Caller *ret);
 /* The rules that the cluster follows; while there are no users, those of this node. */
-const Strongroom__LoginRules *service_login_rules(const struct sr_service *service);
+const Strongroom__LoginPolicy *service_login_rules(const struct sr_service *service);
 /* Whether the token of @session is still good at @now_ms, a date. */
 bool api_session_is_valid(const struct sr_service *service, const struct sr_user_session *session,
                            uint64_t now_ms);

@@ -26,24 +26,24 @@ static void on_lock_acquired(struct sr_service *service, struct sr_call *call, u
                              const struct sr_result *result)
 {
     (void)result;
-    Strongroom__ClusterRecord *record = service_record(service);
+    Strongroom__Membership *record = service_record(service);
     if (record->restarting == member) {
         begin_drain(service, call, false);
     } else { /* the result was a replayed one, or the lock was released or taken over since */
         sr_call_fail_api(call, SR_API_CLUSTER_CHANGED);
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 /* False: another member holds the lock, and @call is rejected or will run again. Once the leader
  * reports that the holder is stopping or down, the rules account for it, and the lock can be taken
  * over. */
 static bool is_lock_available(struct sr_service *service, struct sr_call *call,
-                              const Strongroom__ClusterRecord *record)
+                              const Strongroom__Membership *record)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    const Strongroom__MemberRecord *holder =
+    const Strongroom__MemberInfo *holder =
         sr_restart_lock_holder(record, service->context->member_id);
     const struct sr_member_progress *one =
         holder != NULL && service_progress(service, progress, &count)
@@ -63,10 +63,10 @@ static bool is_lock_available(struct sr_service *service, struct sr_call *call,
 }
 
 static void drain_member(struct sr_service *service, struct sr_call *call,
-                         const Strongroom__ClusterRecord *record, bool forced)
+                         const Strongroom__Membership *record, bool forced)
 {
     uint64_t self = service->context->member_id;
-    const Strongroom__MemberRecord *member = service_record_find(record, self);
+    const Strongroom__MemberInfo *member = service_record_find(record, self);
     bool needs_lock = member != NULL && member->voter && !forced && record->epoch > 0 &&
                       service_acts_at(service, SR_FEATURE_LEVEL_AUDIT);
     if (needs_lock && !is_lock_available(service, call, record)) {
@@ -99,7 +99,7 @@ void service_drain(struct sr_service *service, struct sr_call *call, ProtobufCMe
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
         return;
     }
-    Strongroom__ClusterRecord *record = service_record(service);
+    Strongroom__Membership *record = service_record(service);
     drain_member(service, call, record, request->force);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }

@@ -72,7 +72,7 @@ static void propose_step(struct sr_service *service, struct sr_call *call,
                          Strongroom__ErasureChange__ChangeCase kind)
 {
     const Strongroom__V1__EraseRequest *request = (const Strongroom__V1__EraseRequest *)message;
-    Strongroom__ErasureRecord *record = sr_store_erasure(service->context->store);
+    Strongroom__ErasureState *record = sr_store_erasure(service->context->store);
     bool is_on = record->epoch > 0; /* then all members know the command */
     sr_erasure_free(record);
     if (!is_on || request->subject.len > SR_KEY_BYTES_MAX) {
@@ -142,31 +142,31 @@ void service_erasure_status(struct sr_service *service, struct sr_call *call,
     Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
     struct sr_key_holders holders;
     uint64_t bytes = 0;
-    response.record = sr_store_erasure(store);
+    response.state = sr_store_erasure(store);
     sr_subjects_measure(sr_store_subjects(store), &response.subjects, &bytes);
-    sr_erasure_holders(store, response.record, &holders);
+    sr_erasure_holders(store, response.state, &holders);
     for (size_t i = 0; i < holders.count; i++) {
         strongroom__v1__key_holder__init(&list[i]);
         list[i].name = holders.list[i].name;
         list[i].is_target = holders.list[i].member == 0;
         list[i].destroyed = holders.list[i].destroyed;
         if (list[i].is_target) {
-            list[i].problem = sr_erasure_target(response.record, list[i].name)->problem;
+            list[i].error = sr_erasure_target(response.state, list[i].name)->error;
         }
         pointers[i] = &list[i];
     }
     response.holders = pointers;
-    response.n_holders = response.record->epoch > 0 ? holders.count : 0;
+    response.n_holders = response.state->epoch > 0 ? holders.count : 0;
     response.grace_period_ms = config_of(service)->erasure.grace_period_ms;
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     sr_check(sr_store_catalog(store, &catalog, NULL) == SR_OK);
     struct sr_readable_backups *readable =
-        sr_readable_backups(config_of(service)->offsite, catalog, response.record->legacy,
+        sr_readable_backups(config_of(service)->offsite, catalog, response.state->legacy,
                             sr_checked_clock(sr_clock_wall_ms()).earliest_ms);
     response.readable_backups = readable->list;
     response.n_readable_backups = readable->count;
     service_reply(service, call, sr_store_revision(store), &response.base);
     sr_free(readable);
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
-    sr_erasure_free(response.record);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    sr_erasure_free(response.state);
 }

@@ -146,10 +146,10 @@ bool service_range_streams_wait(const struct sr_service *service);
 void service_range_streams_read(struct sr_service *service, struct sr_view *view, uint64_t term);
 
 /* members_view.c */
-/* The cluster record. Free it with strongroom__cluster_record__free_unpacked(record, NULL). While
+/* The cluster record. Free it with strongroom__membership__free_unpacked(record, NULL). While
  * there is none, this makes one from the configuration, with epoch 0. */
-Strongroom__ClusterRecord *service_record(const struct sr_service *service);
-const Strongroom__MemberRecord *service_record_find(const Strongroom__ClusterRecord *record,
+Strongroom__Membership *service_record(const struct sr_service *service);
+const Strongroom__MemberInfo *service_record_find(const Strongroom__Membership *record,
                                                     uint64_t id);
 /* Get how far the members are. False: nothing recent is known. */
 bool service_progress(const struct sr_service *service, struct sr_member_progress *out,
@@ -159,7 +159,7 @@ const struct sr_member_progress *service_progress_find(const struct sr_member_pr
                                                        size_t count, uint64_t id);
 /* Get the members of @record as the rules of node/cluster want them. The texts stay in @record.
  * False: nothing recent is known. */
-bool service_zone_members(const struct sr_service *service, const Strongroom__ClusterRecord *record,
+bool service_zone_members(const struct sr_service *service, const Strongroom__Membership *record,
                           struct sr_zone_member out[SR_MEMBERS_MAX]);
 /* Find out whether this node is a learner. */
 void service_members_view_tick(struct sr_service *service);
@@ -167,10 +167,10 @@ void service_members_view_tick(struct sr_service *service);
 /* member_changes.c: changes of the members, for etcd's API and for strongroom.v1 */
 /* SR_API_NONE if members can be changed now, or else the reason why not. */
 enum sr_api_error service_change_allowed(const struct sr_service *service,
-                                         const Strongroom__ClusterRecord *record);
+                                         const Strongroom__Membership *record);
 /* The cluster record, as from service_record, if members can be changed now. NULL: they cannot, and
  * the call has been answered. */
-Strongroom__ClusterRecord *service_change_open(struct sr_service *service, struct sr_call *call);
+Strongroom__Membership *service_change_open(struct sr_service *service, struct sr_call *call);
 /* Refuse @call with @error, since the record lacks something or has it already. This node may be
  * behind. So it first applies what the cluster has, and runs the call again. */
 void api_reject_after_catch_up(struct sr_service *service, struct sr_call *call,
@@ -178,12 +178,12 @@ void api_reject_after_catch_up(struct sr_service *service, struct sr_call *call,
 /* Whether the rules of node/cluster allow @action on @target. @forced overrides them, and is
  * logged. False: refused, as by api_reject_after_catch_up; a drain at once. */
 bool service_change_judge(struct sr_service *service, struct sr_call *call,
-                          const Strongroom__ClusterRecord *record, enum sr_rule_action action,
+                          const Strongroom__Membership *record, enum sr_rule_action action,
                           uint64_t target, const char *target_zone, bool forced);
 /* Propose @change, whose content must be set, at the epoch of @record. @how has finish, member, and
  * if it settles, the role. If the epoch has changed meanwhile, the whole call runs again. */
 void service_change(struct sr_service *service, struct sr_call *call,
-                    const Strongroom__ClusterRecord *record, Strongroom__ClusterChange *change,
+                    const Strongroom__Membership *record, Strongroom__ClusterChange *change,
                     const struct service_change *how);
 void api_change_on_result(struct sr_service *service, struct service_pending *pending,
                              struct sr_result *result);
@@ -202,7 +202,7 @@ void service_propose_weighed(struct sr_service *service, struct service_pending 
 /* Whether @address can be proposed as the new one of @member. False: the call has been answered, or
  * it waits for the member to answer there, and runs again then. */
 bool service_address_check(struct sr_service *service, struct sr_call *call,
-                           const Strongroom__ClusterRecord *record, uint64_t member,
+                           const Strongroom__Membership *record, uint64_t member,
                            const char *address, bool forced);
 void api_address_on_result(struct sr_service *service, struct service_pending *pending,
                               const struct sr_result *result);
@@ -212,7 +212,7 @@ void api_address_on_result(struct sr_service *service, struct service_pending *p
 uint64_t service_draw_id(void);
 /* SR_API_NONE if @id is a learner that has caught up, or else the reason why it cannot vote yet. */
 enum sr_api_error service_check_promotion(const struct sr_service *service,
-                                          const Strongroom__ClusterRecord *record, uint64_t id);
+                                          const Strongroom__Membership *record, uint64_t id);
 void service_member_add(struct sr_service *service, struct sr_call *call,
                         ProtobufCMessage *message);
 void service_member_remove(struct sr_service *service, struct sr_call *call,

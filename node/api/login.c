@@ -99,10 +99,10 @@ static struct remembered *find_remembered(struct service_logins *logins, const c
 }
 
 /* The last good login of @user, if its password has not changed since. */
-static struct remembered *recall(struct service_logins *logins, const Strongroom__UserRecord *user)
+static struct remembered *recall(struct service_logins *logins, const Strongroom__User *user)
 {
     struct remembered *known = find_remembered(logins, user->name);
-    return known != NULL && known->since == user->since ? known : NULL;
+    return known != NULL && known->since == user->password_revision ? known : NULL;
 }
 
 static bool matches(const struct service_logins *logins, const struct remembered *known,
@@ -179,7 +179,7 @@ static bool is_token_fresh(const struct sr_service *service, uint64_t number)
     hash_token(service, number, hash);
     struct sr_user_session *session = sr_access_session(service->access, hash);
     if (session == NULL || !api_session_is_valid(service, session, now_ms) ||
-        now_ms > session->record->login_ms + service_login_rules(service)->token_age_ms / 2) {
+        now_ms > session->record->login_ms + service_login_rules(service)->token_max_age_ms / 2) {
         return false;
     }
     session->used_ms = now_ms > session->used_ms ? now_ms : session->used_ms;
@@ -214,7 +214,7 @@ static void begin_session(struct sr_service *service, struct sr_call *call, char
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     hash_token(service, number, hash);
     login.user = user;
-    login.since = since;
+    login.password_revision = since;
     uint64_t wall_ms = sr_clock_wall_ms();
     login.clock_lead_ms = wall_ms - sr_checked_clock(wall_ms).earliest_ms;
     login.token_sha256 = (ProtobufCBinaryData){sizeof(hash), hash};
@@ -255,7 +255,7 @@ static bool count_failure(struct sr_service *service,
         return false;
     }
     /* A user with a longer name has no password. */
-    if (service_login_rules(service)->attempts_max > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
+    if (service_login_rules(service)->max_login_attempts > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
         memcpy(service->logins->uncounted, user, strlen(user) + 1);
         (void)flush_failure(service);
     }
@@ -263,7 +263,7 @@ static bool count_failure(struct sr_service *service,
 }
 
 /* NULL: the user does not exist, or is locked out. */
-static const Strongroom__UserRecord *unlocked_user(struct sr_service *service, const char *name)
+static const Strongroom__User *unlocked_user(struct sr_service *service, const char *name)
 {
     return sr_access_is_locked(service->access, name, sr_clock_wall_ms())
                ? NULL
@@ -325,17 +325,17 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_LOGINS_BUSY);
         return;
     }
-    const Strongroom__UserRecord *user = unlocked_user(service, request->name);
+    const Strongroom__User *user = unlocked_user(service, request->name);
     struct remembered *known = user == NULL ? NULL : recall(service->logins, user);
     if (known != NULL && !matches(service->logins, known, request->password)) {
-        if (count_failure(service, request, user->since)) {
+        if (count_failure(service, request, user->password_revision)) {
             sr_secret_wipe(known, sizeof(*known));
         }
         user = NULL;
     }
     if (user == NULL || known == NULL) {
         api_password_submit(service, call, request->name, request->password,
-                             user == NULL ? "" : user->hash, user == NULL ? NO_USER : user->since,
+                             user == NULL ? "" : user->hash, user == NULL ? NO_USER : user->password_revision,
                              on_checked);
     } else if (known->number != 0 && !sr_access_has_failed(service->access, user->name) &&
                is_token_fresh(service, known->number)) {
@@ -343,7 +343,7 @@ void service_authenticate(struct sr_service *service, struct sr_call *call,
             reply_token(service, call, known->number);
         }
     } else {
-        begin_session(service, call, request->name, user->since);
+        begin_session(service, call, request->name, user->password_revision);
     }
     sr_secret_wipe(request->password, strlen(request->password));
 }

@@ -25,7 +25,7 @@
 #define SETTLE_NS UINT64_C(2000000000)
 
 enum sr_api_error service_change_allowed(const struct sr_service *service,
-                                         const Strongroom__ClusterRecord *record)
+                                         const Strongroom__Membership *record)
 {
     if (record->epoch > 0) {
         return SR_API_NONE; /* the record was only made once all members knew what it is */
@@ -36,12 +36,12 @@ enum sr_api_error service_change_allowed(const struct sr_service *service,
     return level < SR_FEATURE_LEVEL_CLUSTER ? SR_API_CLUSTER_LEVEL : SR_API_CLUSTER_UNKNOWN;
 }
 
-Strongroom__ClusterRecord *service_change_open(struct sr_service *service, struct sr_call *call)
+Strongroom__Membership *service_change_open(struct sr_service *service, struct sr_call *call)
 {
-    Strongroom__ClusterRecord *record = service_record(service);
+    Strongroom__Membership *record = service_record(service);
     enum sr_api_error error = service_change_allowed(service, record);
     if (error != SR_API_NONE) {
-        strongroom__cluster_record__free_unpacked(record, NULL);
+        strongroom__membership__free_unpacked(record, NULL);
         sr_call_fail_api(call, error);
         return NULL;
     }
@@ -64,11 +64,11 @@ void api_reject_after_catch_up(struct sr_service *service, struct sr_call *call,
 #define ETCD_SERVICE "/etcdserverpb."
 
 /* etcd's error for a change that would cost the quorum. Its clients compare the text. */
-static enum sr_api_error etcd_quorum_error(const Strongroom__ClusterRecord *record,
+static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *record,
                                            const struct sr_member_progress *progress, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        const Strongroom__MemberRecord *member = service_record_find(record, progress[i].id);
+        const Strongroom__MemberInfo *member = service_record_find(record, progress[i].id);
         if (!progress[i].up && member != NULL && member->n_client_urls > 0) {
             return SR_API_UNHEALTHY; /* a member that has started is down */
         }
@@ -77,7 +77,7 @@ static enum sr_api_error etcd_quorum_error(const Strongroom__ClusterRecord *reco
 }
 
 bool service_change_judge(struct sr_service *service, struct sr_call *call,
-                          const Strongroom__ClusterRecord *record, enum sr_rule_action action,
+                          const Strongroom__Membership *record, enum sr_rule_action action,
                           uint64_t target, const char *target_zone, bool forced)
 {
     if (service->context->progress == NULL) {
@@ -144,7 +144,7 @@ static const char *name_of(const Strongroom__ClusterChange *change)
 }
 
 void service_change(struct sr_service *service, struct sr_call *call,
-                    const Strongroom__ClusterRecord *record, Strongroom__ClusterChange *change,
+                    const Strongroom__Membership *record, Strongroom__ClusterChange *change,
                     const struct service_change *how)
 {
     sr_check(how->finish != NULL && how->saved_result == NULL);

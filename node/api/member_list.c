@@ -18,7 +18,7 @@ struct listed {
 };
 
 /* Clients see no name and no URLs of a place that no node has taken yet. */
-static void describe_member(const Strongroom__MemberRecord *from, bool is_learner,
+static void describe_member(const Strongroom__MemberInfo *from, bool is_learner,
                             struct listed *to)
 {
     etcdserverpb__member__init(&to->member);
@@ -42,10 +42,10 @@ static void reply_members(struct sr_service *service, struct sr_call *call)
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
     bool has_progress = service_progress(service, progress, &count);
-    Strongroom__ClusterRecord *record = service_record(service);
+    Strongroom__Membership *record = service_record(service);
     sr_check(record->n_members <= SR_MEMBERS_MAX);
     for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberRecord *member = record->members[i];
+        const Strongroom__MemberInfo *member = record->members[i];
         const struct sr_member_progress *one =
             has_progress ? service_progress_find(progress, count, member->id) : NULL;
         bool is_voter = has_progress ? one != NULL && one->role == SR_ROLE_VOTER : member->voter;
@@ -56,7 +56,7 @@ static void reply_members(struct sr_service *service, struct sr_call *call)
     response.n_members = record->n_members;
     response.members = pointers;
     service_reply(service, call, 0, &response.base);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 void service_member_list(struct sr_service *service, struct sr_call *call,

@@ -41,11 +41,11 @@ void service_member_add(struct sr_service *service, struct sr_call *call, Protob
         sr_call_fail_api(call, SR_API_MEMBER_URLS_INVALID);
         return;
     }
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
+    Strongroom__Membership *record = service_change_open(service, call);
     if (record == NULL) {
         return;
     }
-    Strongroom__MemberRecord member = STRONGROOM__MEMBER_RECORD__INIT;
+    Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
     member.id = service_draw_id();
     member.peer_address = service_unconst(address);
     member.voter = !request->islearner;
@@ -54,14 +54,14 @@ void service_member_add(struct sr_service *service, struct sr_call *call, Protob
     change.add = &member;
     service_change(service, call, record, &change,
                    &(struct service_change){.finish = reply_change, .member = member.id});
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 void service_member_remove(struct sr_service *service, struct sr_call *call,
                            ProtobufCMessage *message)
 {
     uint64_t id = ((const Etcdserverpb__MemberRemoveRequest *)message)->id;
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
+    Strongroom__Membership *record = service_change_open(service, call);
     if (record == NULL) {
         return;
     }
@@ -76,7 +76,7 @@ void service_member_remove(struct sr_service *service, struct sr_call *call,
             &(struct service_change){
                 .finish = reply_change, .member = id, .settles = true, .role = SR_ROLE_NONE});
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 void service_member_update(struct sr_service *service, struct sr_call *call,
@@ -89,7 +89,7 @@ void service_member_update(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_MEMBER_URLS_INVALID);
         return;
     }
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
+    Strongroom__Membership *record = service_change_open(service, call);
     if (record == NULL) {
         return;
     }
@@ -103,13 +103,13 @@ void service_member_update(struct sr_service *service, struct sr_call *call,
         service_change(service, call, record, &change,
                        &(struct service_change){.finish = reply_change, .member = request->id});
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 enum sr_api_error service_check_promotion(const struct sr_service *service,
-                                          const Strongroom__ClusterRecord *record, uint64_t id)
+                                          const Strongroom__Membership *record, uint64_t id)
 {
-    const Strongroom__MemberRecord *member = service_record_find(record, id);
+    const Strongroom__MemberInfo *member = service_record_find(record, id);
     if (member == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
     }
@@ -132,7 +132,7 @@ void service_member_promote(struct sr_service *service, struct sr_call *call,
                             ProtobufCMessage *message)
 {
     uint64_t id = ((const Etcdserverpb__MemberPromoteRequest *)message)->id;
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
+    Strongroom__Membership *record = service_change_open(service, call);
     if (record == NULL) {
         return;
     }
@@ -148,5 +148,5 @@ void service_member_promote(struct sr_service *service, struct sr_call *call,
             &(struct service_change){
                 .finish = reply_change, .member = id, .settles = true, .role = SR_ROLE_VOTER});
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }

@@ -10,10 +10,10 @@
 
 /* ---- The record ---- */
 
-static Strongroom__MemberRecord *initial_member(const struct sr_initial_member *from)
+static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *from)
 {
-    Strongroom__MemberRecord *record = sr_alloc(sizeof(*record));
-    strongroom__member_record__init(record);
+    Strongroom__MemberInfo *record = sr_alloc(sizeof(*record));
+    strongroom__member_info__init(record);
     record->id = from->id;
     record->name = sr_strdup(from->name);
     record->zone = sr_strdup(from->zone);
@@ -29,7 +29,7 @@ static Strongroom__MemberRecord *initial_member(const struct sr_initial_member *
 }
 
 static void add_initial_members(const struct sr_service_context *context,
-                                Strongroom__ClusterRecord *record)
+                                Strongroom__Membership *record)
 {
     sr_check(record->n_members == 0);
     record->members = sr_calloc(context->member_count, sizeof(record->members[0]));
@@ -39,9 +39,9 @@ static void add_initial_members(const struct sr_service_context *context,
     }
 }
 
-Strongroom__ClusterRecord *service_record(const struct sr_service *service)
+Strongroom__Membership *service_record(const struct sr_service *service)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err = {0};
     /* It was unpacked when it was applied, so it can be unpacked now. */
     sr_check(sr_store_membership(service->context->store, &record, &err) == SR_OK);
@@ -51,7 +51,7 @@ Strongroom__ClusterRecord *service_record(const struct sr_service *service)
     return record;
 }
 
-const Strongroom__MemberRecord *service_record_find(const Strongroom__ClusterRecord *record,
+const Strongroom__MemberInfo *service_record_find(const Strongroom__Membership *record,
                                                     uint64_t id)
 {
     for (size_t i = 0; i < record->n_members; i++) {
@@ -87,7 +87,7 @@ const struct sr_member_progress *service_progress_find(const struct sr_member_pr
     return NULL;
 }
 
-bool service_zone_members(const struct sr_service *service, const Strongroom__ClusterRecord *record,
+bool service_zone_members(const struct sr_service *service, const Strongroom__Membership *record,
                           struct sr_zone_member out[SR_MEMBERS_MAX])
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];

@@ -14,10 +14,10 @@ static bool is_voter(const struct sr_service *service, uint64_t id)
         const struct sr_member_progress *one = service_progress_find(progress, count, id);
         return one != NULL && one->role == SR_ROLE_VOTER;
     }
-    Strongroom__ClusterRecord *record = service_record(service);
-    const Strongroom__MemberRecord *member = service_record_find(record, id);
+    Strongroom__Membership *record = service_record(service);
+    const Strongroom__MemberInfo *member = service_record_find(record, id);
     bool voter = member != NULL && member->voter;
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return voter;
 }
 

@@ -38,16 +38,16 @@ static const char *const common_passwords[] = {
 /* clang-format on */
 #define COMMON_COUNT (sizeof(common_passwords) / sizeof(common_passwords[0]))
 
-Strongroom__LoginRules sr_login_rules_of(const struct sr_config *config)
+Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config)
 {
-    Strongroom__LoginRules rules = STRONGROOM__LOGIN_RULES__INIT;
+    Strongroom__LoginPolicy rules = STRONGROOM__LOGIN_POLICY__INIT;
     rules.required = config->login.required;
-    rules.password_length = config->login.password_length;
-    rules.password_classes = config->login.password_classes;
-    rules.attempts_max = config->login.attempts_max;
-    rules.lockout_ms = config->login.lockout_ms;
-    rules.token_idle_ms = config->login.token_idle_ms;
-    rules.token_age_ms = config->login.token_age_ms;
+    rules.password_min_length = config->login.password_length;
+    rules.password_min_classes = config->login.password_classes;
+    rules.max_login_attempts = config->login.attempts_max;
+    rules.lockout_duration_ms = config->login.lockout_ms;
+    rules.token_idle_timeout_ms = config->login.token_idle_ms;
+    rules.token_max_age_ms = config->login.token_age_ms;
     return rules;
 }
 
@@ -109,7 +109,7 @@ static bool is_common(const char *user, const char *password)
     return common;
 }
 
-bool sr_password_is_good(const Strongroom__LoginRules *rules, const char *user,
+bool sr_password_is_good(const Strongroom__LoginPolicy *rules, const char *user,
                          const char *password, char text[SR_PASSWORD_TEXT_MAX])
 {
     if (strlen(password) > SR_PASSWORD_BYTES_MAX) {
@@ -117,20 +117,20 @@ bool sr_password_is_good(const Strongroom__LoginRules *rules, const char *user,
                        "strongroom: the password is longer than %d bytes", SR_PASSWORD_BYTES_MAX);
         return false;
     }
-    if (rules->password_length == 0) {
+    if (rules->password_min_length == 0) {
         return true;
     }
-    if (count_characters(password) < rules->password_length) {
+    if (count_characters(password) < rules->password_min_length) {
         (void)snprintf(text, SR_PASSWORD_TEXT_MAX,
                        "strongroom: the password needs at least %u characters",
-                       rules->password_length);
+                       rules->password_min_length);
         return false;
     }
-    if (count_classes(password) < rules->password_classes) {
+    if (count_classes(password) < rules->password_min_classes) {
         (void)snprintf(text, SR_PASSWORD_TEXT_MAX,
                        "strongroom: the password needs at least %u of these: small letters, "
                        "capitals, digits, other characters",
-                       rules->password_classes);
+                       rules->password_min_classes);
         return false;
     }
     if (is_common(user, password)) {

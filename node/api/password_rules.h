@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which passwords are good enough (proto/users.proto, LoginRules). Pure functions for any thread.
+ * Which passwords are good enough (proto/users.proto, LoginPolicy). Pure functions for any thread.
  */
 #ifndef SR_NODE_API_PASSWORD_RULES_H
 #define SR_NODE_API_PASSWORD_RULES_H
@@ -11,12 +11,12 @@
 #include "proto/users.pb-c.h"
 
 /* The rules in @config. */
-Strongroom__LoginRules sr_login_rules_of(const struct sr_config *config);
+Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config);
 
 #define SR_PASSWORD_TEXT_MAX 160
 
 /* Whether @user may have @password. If not, @text says what is wrong with it, for people. */
-bool sr_password_is_good(const Strongroom__LoginRules *rules, const char *user,
+bool sr_password_is_good(const Strongroom__LoginPolicy *rules, const char *user,
                          const char *password, char text[SR_PASSWORD_TEXT_MAX]);
 
 #endif

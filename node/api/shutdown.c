@@ -36,7 +36,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     struct sr_consensus_info info;
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(consensus, progress, &age_ms);
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err = {0};
     if (count == 0 || sr_store_membership(store, &record, &err) != SR_OK) {
         return check; /* nothing is known that a rule could judge */
@@ -50,7 +50,7 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     }
     check.should_wait = check.rule == SR_RULE_QUORUM && info.leader != 0 &&
                         sr_restart_lock_holder(record, self) != NULL;
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return check;
 }
 
@@ -96,13 +96,13 @@ void sr_leave_failed(struct sr_rpc *rpc, const struct sr_err *failure)
 
 static bool is_removed(struct sr_store *store, uint64_t self)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err = {0};
     if (sr_store_membership(store, &record, &err) != SR_OK) {
         return false;
     }
     bool removed = sr_cluster_has_removed(record, self);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return removed;
 }
 

@@ -40,12 +40,12 @@ bool api_propose_auth_async(struct sr_service *service, Strongroom__AuthChange *
  * clients, so they wait for the audit log if that is configured. */
 static bool should_propose_rules(struct sr_service *service)
 {
-    const Strongroom__UsersRecord *record = sr_access_auth_state(service->access);
-    const Strongroom__LoginRules *rules = &service->context->login_rules;
+    const Strongroom__AuthState *record = sr_access_auth_state(service->access);
+    const Strongroom__LoginPolicy *rules = &service->context->login_rules;
     if (rules->required && !record->enabled) {
         return !service->context->audit.enabled || service_audit_is_on(service);
     }
-    return record->epoch > 0 && !sr_login_rules_equal(record->rules, rules);
+    return record->epoch > 0 && !sr_login_rules_equal(record->policy, rules);
 }
 
 static void propose_rules(struct sr_service *service)
@@ -54,8 +54,8 @@ static void propose_rules(struct sr_service *service)
     sr_consensus_info(service->context->consensus, &info);
     if (info.is_leader && should_propose_rules(service)) {
         Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-        change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_RULES;
-        change.rules = service_unconst(&service->context->login_rules);
+        change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
+        change.policy = service_unconst(&service->context->login_rules);
         (void)api_propose_auth_async(service, &change);
     }
 }
@@ -63,7 +63,7 @@ static void propose_rules(struct sr_service *service)
 /* How far the date of a last use may be behind in the other nodes. */
 static uint64_t lag_max_ms(const struct sr_service *service)
 {
-    uint64_t quarter_ms = service_login_rules(service)->token_idle_ms / 4;
+    uint64_t quarter_ms = service_login_rules(service)->token_idle_timeout_ms / 4;
     return quarter_ms < USE_REPORT_MS ? quarter_ms : USE_REPORT_MS;
 }
 

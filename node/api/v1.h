@@ -13,7 +13,7 @@ void service_member_status(struct sr_service *service, struct sr_call *call,
                            ProtobufCMessage *message);
 
 /* Fill @to with what the record says of a member. The texts stay in @from. */
-void service_describe_member(const Strongroom__MemberRecord *from, Strongroom__V1__Member *to);
+void service_describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__Member *to);
 
 /* v1_members.c */
 void service_v1_member_add(struct sr_service *service, struct sr_call *call,

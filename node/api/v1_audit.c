@@ -37,7 +37,7 @@ void service_audit_status(struct sr_service *service, struct sr_call *call,
     response.policy = service_audit_record(service)->policy;
     response.configured = service_unconst(&service->context->audit);
     int status = sr_audit_prove(service->context->store, sr_clock_wall_ms(), &proof, &err);
-    response.proof = (ProtobufCBinaryData){proof.size, proof.data};
+    response.checkpoint = (ProtobufCBinaryData){proof.size, proof.data};
     reply_or_fail(service, call, status, &err, &response.base);
     sr_buf_close(&proof);
 }
@@ -75,8 +75,8 @@ void service_audit_adopt(struct sr_service *service, struct sr_call *call,
                      "not know it, or has not been seen yet: upgrade and start all of them");
         return;
     }
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_ADOPT;
-    change.adopt = service_unconst(&service->context->audit);
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
+    change.replace = service_unconst(&service->context->audit);
     uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
     sr_random_bytes(random, sizeof(random));
     change.random = (ProtobufCBinaryData){sizeof(random), random};

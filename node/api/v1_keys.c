@@ -21,7 +21,7 @@ static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
     key->uses = from->uses;
     key->due_ms = from->due_ms;
     key->percent = from->percent;
-    key->obstacle = service_unconst(from->obstacle == NULL ? "" : from->obstacle);
+    key->blocked_reason = service_unconst(from->obstacle == NULL ? "" : from->obstacle);
 }
 
 void service_key_list(struct sr_service *service, struct sr_call *call, ProtobufCMessage *message)

@@ -23,7 +23,7 @@ struct view {
     char *warning_pointers[SR_CERTIFICATE_EXPIRIES_MAX];
 };
 
-void service_describe_member(const Strongroom__MemberRecord *from, Strongroom__V1__Member *to)
+void service_describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__Member *to)
 {
     to->id = from->id;
     to->name = from->name;
@@ -31,12 +31,12 @@ void service_describe_member(const Strongroom__MemberRecord *from, Strongroom__V
     to->peer_address = from->peer_address;
     to->client_urls = from->client_urls;
     to->n_client_urls = from->n_client_urls;
-    to->wanted = from->voter ? STRONGROOM__V1__ROLE__VOTER : STRONGROOM__V1__ROLE__LEARNER;
+    to->desired_role = from->voter ? STRONGROOM__V1__ROLE__VOTER : STRONGROOM__V1__ROLE__LEARNER;
     to->started = from->feature_level != 0;
     to->feature_level = from->feature_level;
 }
 
-static void add_members(struct view *view, const Strongroom__ClusterRecord *record)
+static void add_members(struct view *view, const Strongroom__Membership *record)
 {
     sr_check(record->n_members <= SR_MEMBERS_MAX);
     view->response.members = view->member_pointers;
@@ -56,7 +56,7 @@ static void add_versions(struct view *view, const struct sr_service_context *con
     }
 }
 
-static void add_alarms(struct view *view, const Strongroom__ClusterRecord *record)
+static void add_alarms(struct view *view, const Strongroom__Membership *record)
 {
     sr_check(record->n_alarms <= SR_ALARMS_MAX);
     view->response.alarms = view->alarm_pointers;
@@ -98,7 +98,7 @@ static Strongroom__V1__Role role_of(enum sr_role role)
 }
 
 static void add_progress(struct view *view, const struct sr_service *service,
-                         const Strongroom__ClusterRecord *record)
+                         const Strongroom__Membership *record)
 {
     const struct sr_service_context *context = service->context;
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -114,19 +114,19 @@ static void add_progress(struct view *view, const struct sr_service *service,
             member->role = role_of(one->role);
             member->up = one->up;
             member->caught_up = one->caught_up && member->id != record->restarting;
-            member->set_back = one->rolled_back;
+            member->rolled_back = one->rolled_back;
             member->match_index = one->match_index;
             int64_t lag = sr_member_lag(progress, count, one);
             member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;
-            member->image_bytes = one->snapshot_bytes;
-            member->image_total_bytes = one->snapshot_total;
+            member->snapshot_bytes = one->snapshot_bytes;
+            member->snapshot_total_bytes = one->snapshot_total;
         } else if (count == 0) { /* the record is all that is known */
-            member->role = member->wanted;
+            member->role = member->desired_role;
         }
     }
     struct sr_zone_member zones[SR_MEMBERS_MAX];
     if (service_zone_members(service, record, zones)) {
-        view->response.zones_survivable = sr_zones_survivable(zones, record->n_members);
+        view->response.zone_failure_tolerance = sr_zones_survivable(zones, record->n_members);
     }
 }
 
@@ -146,7 +146,7 @@ void service_member_status(struct sr_service *service, struct sr_call *call,
     const struct sr_service_context *context = service->context;
     struct sr_consensus_info info;
     sr_consensus_info(context->consensus, &info);
-    Strongroom__ClusterRecord *record = service_record(service);
+    Strongroom__Membership *record = service_record(service);
     struct view view = {.response = STRONGROOM__V1__MEMBER_STATUS_RESPONSE__INIT};
     Strongroom__V1__Scrub scrub = scrub_of(context->store);
     view.response.scrub = &scrub;
@@ -161,5 +161,5 @@ void service_member_status(struct sr_service *service, struct sr_call *call,
     add_progress(&view, service, record);
     add_warnings(&view, context->certificates);
     service_reply(service, call, sr_store_revision(service->context->store), &view.response.base);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }

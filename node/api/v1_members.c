@@ -21,8 +21,8 @@
 static void reply_member(struct sr_service *service, struct sr_call *call, uint64_t member,
                          const ProtobufCMessage *response, Strongroom__V1__Member **slot)
 {
-    Strongroom__ClusterRecord *record = service_record(service);
-    const Strongroom__MemberRecord *known = service_record_find(record, member);
+    Strongroom__Membership *record = service_record(service);
+    const Strongroom__MemberInfo *known = service_record_find(record, member);
     Strongroom__V1__Member described;
     strongroom__v1__member__init(&described);
     described.id = member;
@@ -32,10 +32,10 @@ static void reply_member(struct sr_service *service, struct sr_call *call, uint6
     *slot = &described;
     service_reply(service, call, 0, response);
     *slot = NULL;
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
-static const Strongroom__MemberRecord *find_by_name(const Strongroom__ClusterRecord *record,
+static const Strongroom__MemberInfo *find_by_name(const Strongroom__Membership *record,
                                                     const char *name)
 {
     for (size_t i = 0; *name != 0 && i < record->n_members; i++) {
@@ -48,11 +48,11 @@ static const Strongroom__MemberRecord *find_by_name(const Strongroom__ClusterRec
 
 /* The member @id, or if that is 0, the one called @name. NULL: the call has been answered, or will
  * run again. */
-static const Strongroom__MemberRecord *find_member(struct sr_service *service, struct sr_call *call,
-                                                   const Strongroom__ClusterRecord *record,
+static const Strongroom__MemberInfo *find_member(struct sr_service *service, struct sr_call *call,
+                                                   const Strongroom__Membership *record,
                                                    uint64_t id, const char *name)
 {
-    const Strongroom__MemberRecord *found =
+    const Strongroom__MemberInfo *found =
         id != 0 ? service_record_find(record, id) : find_by_name(record, name);
     if (found == NULL) {
         api_reject_after_catch_up(service, call, SR_API_MEMBER_NOT_FOUND);
@@ -75,16 +75,16 @@ static void reply_added(struct sr_service *service, struct sr_call *call, uint64
 }
 
 /* Name and zone are required here. etcd's API has neither, and there the node names them itself. */
-static bool is_complete(const Strongroom__MemberRecord *member)
+static bool is_complete(const Strongroom__MemberInfo *member)
 {
     return *member->name != 0 && *member->zone != 0 && sr_is_member(member, true);
 }
 
 static void propose_add(struct sr_service *service, struct sr_call *call,
                         const Strongroom__V1__MemberAddRequest *request,
-                        const Strongroom__ClusterRecord *record)
+                        const Strongroom__Membership *record)
 {
-    Strongroom__MemberRecord member = STRONGROOM__MEMBER_RECORD__INIT;
+    Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
     member.id = service_draw_id();
     member.name = request->name;
     member.zone = request->zone;
@@ -114,10 +114,10 @@ static void propose_add(struct sr_service *service, struct sr_call *call,
 void service_v1_member_add(struct sr_service *service, struct sr_call *call,
                            ProtobufCMessage *message)
 {
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
+    Strongroom__Membership *record = service_change_open(service, call);
     if (record != NULL) {
         propose_add(service, call, (const Strongroom__V1__MemberAddRequest *)message, record);
-        strongroom__cluster_record__free_unpacked(record, NULL);
+        strongroom__membership__free_unpacked(record, NULL);
     }
 }
 
@@ -136,8 +136,8 @@ void service_v1_member_remove(struct sr_service *service, struct sr_call *call,
 {
     const Strongroom__V1__MemberRemoveRequest *request =
         (const Strongroom__V1__MemberRemoveRequest *)message;
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
-    const Strongroom__MemberRecord *member =
+    Strongroom__Membership *record = service_change_open(service, call);
+    const Strongroom__MemberInfo *member =
         record == NULL ? NULL : find_member(service, call, record, request->id, request->name);
     if (member != NULL && service_change_judge(service, call, record, SR_ACTION_REMOVE, member->id,
                                                "", request->force)) {
@@ -151,7 +151,7 @@ void service_v1_member_remove(struct sr_service *service, struct sr_call *call,
                                                 .settles = true,
                                                 .role = SR_ROLE_NONE});
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 /* ---- Update ---- */
@@ -169,8 +169,8 @@ void service_v1_member_update(struct sr_service *service, struct sr_call *call,
 {
     const Strongroom__V1__MemberUpdateRequest *request =
         (const Strongroom__V1__MemberUpdateRequest *)message;
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
-    const Strongroom__MemberRecord *member =
+    Strongroom__Membership *record = service_change_open(service, call);
+    const Strongroom__MemberInfo *member =
         record == NULL ? NULL : find_member(service, call, record, request->id, request->name);
     if (member != NULL && service_address_check(service, call, record, member->id,
                                                 request->peer_address, request->force)) {
@@ -184,7 +184,7 @@ void service_v1_member_update(struct sr_service *service, struct sr_call *call,
         service_change(service, call, record, &change,
                        &(struct service_change){.finish = reply_updated, .member = member->id});
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 /* ---- Promote ---- */
@@ -202,8 +202,8 @@ void service_v1_member_promote(struct sr_service *service, struct sr_call *call,
 {
     const Strongroom__V1__MemberPromoteRequest *request =
         (const Strongroom__V1__MemberPromoteRequest *)message;
-    Strongroom__ClusterRecord *record = service_change_open(service, call);
-    const Strongroom__MemberRecord *member =
+    Strongroom__Membership *record = service_change_open(service, call);
+    const Strongroom__MemberInfo *member =
         record == NULL ? NULL : find_member(service, call, record, request->id, request->name);
     enum sr_api_error error =
         member == NULL ? SR_API_NONE : service_check_promotion(service, record, member->id);
@@ -221,5 +221,5 @@ void service_v1_member_promote(struct sr_service *service, struct sr_call *call,
                                                 .settles = true,
                                                 .role = SR_ROLE_VOTER});
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }

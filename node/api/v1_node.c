@@ -48,11 +48,11 @@ struct addresses {
 };
 
 /* Returns their number. The texts stay in @record. */
-static size_t list_addresses(const Strongroom__ClusterRecord *record, struct addresses *out)
+static size_t list_addresses(const Strongroom__Membership *record, struct addresses *out)
 {
     size_t count = 0;
     for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberRecord *from = record->members[i];
+        const Strongroom__MemberInfo *from = record->members[i];
         Strongroom__V1__NodeAddress *to = out->pointers[count] = &out->all[count];
         strongroom__v1__node_address__init(to);
         to->id = from->id;
@@ -97,12 +97,12 @@ void service_seal(struct sr_service *service, struct sr_call *call, ProtobufCMes
     }
     service->context->seal(service->context->arg, call->actor, reason);
     Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;
-    Strongroom__ClusterRecord *record = service_record(service);
+    Strongroom__Membership *record = service_record(service);
     struct addresses addresses;
     response.n_members = list_addresses(record, &addresses);
     response.members = addresses.pointers;
     service_reply(service, call, 0, &response.base);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 /* ---- Reload ---- */
@@ -145,19 +145,19 @@ static void reload_turn(struct sr_service *service, struct service_stream *strea
     }
     struct sr_call *call = stream->call;
     Strongroom__V1__ReloadResponse response = STRONGROOM__V1__RELOAD_RESPONSE__INIT;
-    Strongroom__ClusterRecord *record = service_record(service);
+    Strongroom__Membership *record = service_record(service);
     struct addresses addresses;
     char *names[2][SR_SETTINGS_MAX];
     response.n_members = list_addresses(record, &addresses);
     response.members = addresses.pointers;
-    response.refusal = task->err.text;
+    response.rejection = task->err.text;
     response.n_changed = list_settings(&task->changes.taken, names[0]);
     response.changed = names[0];
     response.n_needs_restart = list_settings(&task->changes.need_restart, names[1]);
     response.needs_restart = names[1];
     service_stream_cancel(service, stream);
     service_reply(service, call, 0, &response.base);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static void reload_tick(struct sr_service *service, struct service_stream *stream, uint64_t now_ns)

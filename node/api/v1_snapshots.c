@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Cluster's calls about backups. OffsiteStatus tells which there are, SnapshotNow
- * asks for a full one at once, and SnapshotForget removes a target from the catalogue.
+ * strongroom.v1.Cluster's calls about backups. BackupStatus tells which there are, BackupCreate
+ * asks for a full one at once, and BackupRemoveTarget removes a target from the catalogue.
  */
 #include <stdio.h>
 #include <string.h>
@@ -13,9 +13,9 @@
 #include "storage/state/backups.h"
 
 /* The backup catalogue. NULL: it could not be read, and the call has been answered. */
-static Strongroom__OffsiteRecord *load_catalog(struct sr_service *service, struct sr_call *call)
+static Strongroom__BackupCatalog *load_catalog(struct sr_service *service, struct sr_call *call)
 {
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     if (sr_store_catalog(service->context->store, &catalog, &err) != SR_OK) {
         sr_call_fail(call, SR_GRPC_DATA_LOSS, err.text);
@@ -34,18 +34,18 @@ static void get_view(const struct sr_service *service, struct sr_backup_schedule
     }
 }
 
-static void fill_target(const struct sr_service *service, const Strongroom__OffsiteRecord *catalog,
-                        const struct sr_backup_target *from, Strongroom__V1__OffsiteTarget *target)
+static void fill_target(const struct sr_service *service, const Strongroom__BackupCatalog *catalog,
+                        const struct sr_backup_target *from, Strongroom__V1__BackupTarget *target)
 {
     uint64_t own = service->context->cluster_id;
-    strongroom__v1__offsite_target__init(target);
+    strongroom__v1__backup_target__init(target);
     target->name = service_unconst(from->name);
     target->url = service_unconst(from->url);
     target->region = service_unconst(from->region);
     target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
     target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
-    target->place = sr_backup_prefix_id(catalog, from->name, own);
-    target->displaced = target->place != own;
+    target->prefix_id = sr_backup_prefix_id(catalog, from->name, own);
+    target->prefix_conflict = target->prefix_id != own;
     struct sr_backup_window window;
     if (sr_backup_window(catalog, from->name, &window)) {
         target->restorable_from_ms = window.from_ms;
@@ -57,30 +57,30 @@ void api_backup_status(struct sr_service *service, struct sr_call *call,
                             ProtobufCMessage *message)
 {
     (void)message;
-    Strongroom__V1__OffsiteStatusResponse response = STRONGROOM__V1__OFFSITE_STATUS_RESPONSE__INIT;
-    response.record = load_catalog(service, call);
-    if (response.record == NULL) {
+    Strongroom__V1__BackupStatusResponse response = STRONGROOM__V1__BACKUP_STATUS_RESPONSE__INIT;
+    response.catalog = load_catalog(service, call);
+    if (response.catalog == NULL) {
         return;
     }
     char fingerprint[SR_FINGERPRINT_CHARS + 1] = "";
-    if (response.record->public_key.len == SR_SIGNING_BYTES) {
-        sr_fingerprint(response.record->public_key.data, fingerprint);
+    if (response.catalog->public_key.len == SR_SIGNING_BYTES) {
+        sr_fingerprint(response.catalog->public_key.data, fingerprint);
     }
     response.fingerprint = fingerprint;
     struct sr_backup_scheduler_view view;
     get_view(service, &view);
     sr_check(view.count <= SR_BACKUP_TARGETS_MAX);
-    Strongroom__V1__OffsiteTarget targets[SR_BACKUP_TARGETS_MAX];
-    Strongroom__V1__OffsiteTarget *pointers[SR_BACKUP_TARGETS_MAX];
+    Strongroom__V1__BackupTarget targets[SR_BACKUP_TARGETS_MAX];
+    Strongroom__V1__BackupTarget *pointers[SR_BACKUP_TARGETS_MAX];
     for (unsigned i = 0; i < view.count; i++) {
-        fill_target(service, response.record, &view.targets[i], &targets[i]);
+        fill_target(service, response.catalog, &view.targets[i], &targets[i]);
         pointers[i] = &targets[i];
     }
     response.targets = pointers;
     response.n_targets = view.count;
     response.next_ms = view.next_ms;
     service_reply(service, call, 0, &response.base);
-    strongroom__offsite_record__free_unpacked(response.record, NULL);
+    strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
 void api_backup_create(struct sr_service *service, struct sr_call *call,
@@ -100,9 +100,9 @@ void api_backup_create(struct sr_service *service, struct sr_call *call,
         sr_call_fail_api(call, SR_API_BACKUP_NO_CATALOG);
         return;
     }
-    Strongroom__V1__SnapshotNowResponse response = STRONGROOM__V1__SNAPSHOT_NOW_RESPONSE__INIT;
-    response.record = load_catalog(service, call);
-    if (response.record == NULL) {
+    Strongroom__V1__BackupCreateResponse response = STRONGROOM__V1__BACKUP_CREATE_RESPONSE__INIT;
+    response.catalog = load_catalog(service, call);
+    if (response.catalog == NULL) {
         return;
     }
     char *names[SR_BACKUP_TARGETS_MAX];
@@ -115,7 +115,7 @@ void api_backup_create(struct sr_service *service, struct sr_call *call,
     int64_t revision = sr_store_revision(context->store);
     context->start_backup(context->arg);
     service_reply(service, call, revision, &response.base);
-    strongroom__offsite_record__free_unpacked(response.record, NULL);
+    strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
 /* Whether this node has @target in its configuration. Then it would soon add it to the catalogue
@@ -141,15 +141,15 @@ static bool is_in_use(const struct sr_service *service, struct sr_call *call, co
 void api_backup_remove_target(struct sr_service *service, struct sr_call *call,
                              ProtobufCMessage *message)
 {
-    const Strongroom__V1__SnapshotForgetRequest *request =
-        (const Strongroom__V1__SnapshotForgetRequest *)message;
-    Strongroom__OffsiteRecord *catalog = load_catalog(service, call);
+    const Strongroom__V1__BackupRemoveTargetRequest *request =
+        (const Strongroom__V1__BackupRemoveTargetRequest *)message;
+    Strongroom__BackupCatalog *catalog = load_catalog(service, call);
     if (catalog == NULL) {
         return;
     }
     bool known = sr_backup_chain(catalog, request->target, SR_ARCHIVE_FULL) != NULL ||
                  sr_backup_chain(catalog, request->target, SR_ARCHIVE_INCREMENTAL) != NULL;
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (!known) {
         sr_call_fail(call, SR_GRPC_NOT_FOUND,
                      "strongroom: target: the catalogue has no target with this name");
@@ -158,14 +158,14 @@ void api_backup_remove_target(struct sr_service *service, struct sr_call *call,
     if (is_in_use(service, call, request->target)) {
         return;
     }
-    Strongroom__OffsiteForget removal = STRONGROOM__OFFSITE_FORGET__INIT;
+    Strongroom__BackupRemoveTarget removal = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
     removal.target = request->target;
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET;
-    change.forget = &removal;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET;
+    change.remove_target = &removal;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_OFFSITE;
-    command.offsite = &change;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command.backup = &change;
     sr_log(SR_LOG_INFO, "audit", "asked to forget a target", "actor=\"%s\" target=%s", call->actor,
            request->target);
     (void)service_propose(service, call, &command, SERVICE_WRITE);

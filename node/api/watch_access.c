@@ -194,7 +194,7 @@ static void check_stream(struct service_watches *watches, struct watch_stream *s
 void watch_check_users(struct service_watches *watches)
 {
     service_access_catch_up(watches->service);
-    const Strongroom__UsersRecord *record = sr_access_auth_state(watches->service->access);
+    const Strongroom__AuthState *record = sr_access_auth_state(watches->service->access);
     if (record->epoch == watches->users_epoch) {
         return;
     }

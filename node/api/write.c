@@ -147,7 +147,7 @@ void service_propose_txn(struct sr_service *service, struct sr_call *call,
     command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
     command.txn = service_unconst(request);
     if (sr_txn_has_intervals(request) && service_acts_at(service, SR_FEATURE_LEVEL_TRUST)) {
-        command.txn_work_max = SR_TXN_WORK_MAX; /* it was weighed, but the state may have grown */
+        command.txn_max_cost = SR_TXN_WORK_MAX; /* it was weighed, but the state may have grown */
     }
     (void)service_propose(service, call, &command, SERVICE_WRITE);
 }

@@ -63,7 +63,7 @@ static uint64_t now_ns(const struct sr_audit_mover *mover)
 /* ---- Moving ---- */
 
 struct move {
-    const Strongroom__OffsiteRecord *catalog;
+    const Strongroom__BackupCatalog *catalog;
     struct sr_backup_secret *secret;
     struct sr_audit_span span;
     struct sr_buf blocks;
@@ -73,7 +73,7 @@ struct move {
 /* The last entry that the backups at every target have. SR_REJECTED: this member cannot reach every
  * target. */
 static int find_backed_up(const struct sr_config_backup *config,
-                          const Strongroom__OffsiteRecord *catalog, uint64_t *ret,
+                          const Strongroom__BackupCatalog *catalog, uint64_t *ret,
                           struct sr_err *err)
 {
     *ret = config->targets_count > 0 ? UINT64_MAX : 0;
@@ -182,7 +182,7 @@ static int propose(const struct sr_backup_context *context, const struct move *m
     Strongroom__V1__AuditPrune moved = STRONGROOM__V1__AUDIT_PRUNE__INIT;
     struct sr_buf mark = {0};
     int status = sr_audit_mark_sign(&move->span.head, move->secret->signing_seed, &mark, err);
-    moved.mark = (ProtobufCBinaryData){mark.size, mark.data};
+    moved.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
     moved.newest_ms = move->newest_ms;
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     change.move = &moved;
@@ -193,7 +193,7 @@ static int propose(const struct sr_backup_context *context, const struct move *m
                                 : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
-static int move_segment(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalog,
+static int move_segment(struct sr_audit_mover *mover, const Strongroom__BackupCatalog *catalog,
                         struct sr_err *err)
 {
     const struct sr_backup_context *context = mover->context;
@@ -217,7 +217,7 @@ static int move_segment(struct sr_audit_mover *mover, const Strongroom__OffsiteR
     return status;
 }
 
-static void move_if_due(struct sr_audit_mover *mover, const Strongroom__OffsiteRecord *catalog)
+static void move_if_due(struct sr_audit_mover *mover, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = mover->context;
     const struct sr_store_metrics *metrics = sr_store_metrics(context->store);
@@ -273,7 +273,7 @@ static int add_expired(void *arg, const struct sr_target_object *object, struct 
 
 /* Delete one batch of this cluster's segments that end at or before the entry @until. */
 static void delete_expired(struct sr_audit_mover *mover, unsigned index,
-                           const Strongroom__OffsiteRecord *catalog, uint64_t until)
+                           const Strongroom__BackupCatalog *catalog, uint64_t until)
 {
     const char *target = mover->context->config->targets[index].name;
     struct sr_mover_target *at = &mover->targets[index];
@@ -306,7 +306,7 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
 void sr_audit_mover_step(struct sr_audit_mover *mover)
 {
     const struct sr_backup_context *context = mover->context;
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_audit_mark expiry;
     struct sr_err err = {0};
     if (sr_store_audit_epoch(context->store) == 0 ||
@@ -314,16 +314,16 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
         sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
-    Strongroom__V1__AuditRecord *catalog = sr_store_audit(context->store);
+    Strongroom__V1__AuditState *catalog = sr_store_audit(context->store);
     if (catalog->policy->enabled) {
         move_if_due(mover, catalog);
     }
-    if (catalog->expiry_mark.len > 0 &&
-        sr_audit_mark_open(catalog->expiry_mark, &expiry, &err) == SR_OK) {
+    if (catalog->expiry_record.len > 0 &&
+        sr_audit_mark_open(catalog->expiry_record, &expiry, &err) == SR_OK) {
         for (unsigned i = 0; i < context->config->targets_count; i++) {
             delete_expired(mover, i, catalog, expiry.base.number);
         }
     }
     sr_audit_state_free(catalog);
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }

@@ -111,9 +111,9 @@ static void fill_kept(const struct sr_backup *backup, uint64_t previous,
                       Strongroom__ManifestLink *links, Strongroom__ManifestLink **pointers,
                       Strongroom__Manifest *manifest)
 {
-    const Strongroom__OffsiteRecord *catalog = backup->catalog;
+    const Strongroom__BackupCatalog *catalog = backup->catalog;
     for (size_t i = 0; i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
         if (strcmp(entry->target, backup->config->name) == 0 && entry->sequence != previous &&
             manifest->n_kept < SR_MANIFEST_KEPT_MAX) {
             Strongroom__ManifestLink *link = &links[manifest->n_kept];
@@ -128,11 +128,11 @@ static void fill_kept(const struct sr_backup *backup, uint64_t previous,
 
 /* The full backup that an incremental one builds on: the newest one that does not go beyond its
  * start. */
-static const Strongroom__OffsiteEntry *base_of(const struct sr_backup *backup)
+static const Strongroom__BackupEntry *base_of(const struct sr_backup *backup)
 {
-    const Strongroom__OffsiteEntry *found = NULL;
+    const Strongroom__BackupEntry *found = NULL;
     for (size_t i = 0; i < backup->catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = backup->catalog->entry[i];
+        const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
         bool is_ours = strcmp(entry->target, backup->config->name) == 0;
         if (is_ours && (found == NULL || entry->revision <= backup->since)) {
             found = entry;
@@ -150,7 +150,7 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
     if (backup->kind == SR_ARCHIVE_INCREMENTAL && backup->info.newest_time_ms > 0) {
         backup->newest_change_ms = backup->info.newest_time_ms;
     }
-    const Strongroom__OffsiteChain *chain =
+    const Strongroom__BackupChain *chain =
         sr_backup_chain(backup->catalog, backup->config->name, backup->kind);
     if (backup->kind == SR_ARCHIVE_INCREMENTAL && chain != NULL &&
         chain->until_revision == backup->info.header.revision) {
@@ -160,8 +160,8 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
     if (backup->ended_ms < backup->begun_ms) { /* the clock was set back meanwhile */
         backup->ended_ms = backup->begun_ms;
     }
-    manifest->begun_ms = backup->begun_ms;
-    manifest->ended_ms = backup->ended_ms;
+    manifest->started_ms = backup->begun_ms;
+    manifest->finished_ms = backup->ended_ms;
     manifest->newest_change_ms = backup->newest_change_ms;
 }
 
@@ -189,7 +189,7 @@ static bool is_configured(const struct sr_config_backup *config, const char *tar
  * would vouch for them once their key is a former one (decision 0041). Returns how many there are.
  */
 static size_t list_renamed(const struct sr_config_backup *config,
-                           const Strongroom__OffsiteRecord *catalog,
+                           const Strongroom__BackupCatalog *catalog,
                            ProtobufCBinaryData digests[SR_BACKUP_RENAMED_MAX])
 {
     size_t count = 0;
@@ -199,7 +199,7 @@ static size_t list_renamed(const struct sr_config_backup *config,
         }
     }
     for (size_t i = 0; i < catalog->n_chain && count < SR_BACKUP_RENAMED_MAX; i++) {
-        const Strongroom__OffsiteChain *chain = catalog->chain[i];
+        const Strongroom__BackupChain *chain = catalog->chain[i];
         if (chain->kind == SR_ARCHIVE_INCREMENTAL && chain->last_sequence > 0 &&
             !is_configured(config, chain->target)) {
             digests[count++] = chain->last_manifest_sha256;
@@ -213,7 +213,7 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
                 const struct sr_backup_secret *secret, struct sr_buf *ret_file, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     int status = sr_store_catalog(context->store, &catalog, err);
     if (status != SR_OK) {
         return status;
@@ -221,14 +221,14 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
     sr_signers_fill(builder, catalog, secret->public_key);
     Strongroom__Manifest manifest = builder->manifest;
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
-    if (backup->kind == SR_ARCHIVE_FULL && manifest.n_former_keys > 0 &&
+    if (backup->kind == SR_ARCHIVE_FULL && manifest.n_retired_keys > 0 &&
         context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_LEASES) {
         manifest.n_renamed_sha256 = list_renamed(context->config, catalog, renamed);
         manifest.renamed_sha256 = renamed;
     }
     status =
         sr_manifest_sign(&manifest, secret->signing_seed, ret_file, backup->manifest_sha256, err);
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return status;
 }
 
@@ -236,7 +236,7 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
                         const struct sr_archive_keyring *keyring, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
-    const Strongroom__OffsiteChain *chain =
+    const Strongroom__BackupChain *chain =
         sr_backup_chain(backup->catalog, backup->config->name, backup->kind);
     size_t entries = backup->catalog->n_entry + 1;
     Strongroom__ManifestLink *links = sr_zalloc(entries * sizeof(*links));
@@ -256,7 +256,7 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
     if (backup->kind == SR_ARCHIVE_FULL) {
         fill_kept(backup, follows ? chain->last_sequence : 0, links, pointers, manifest);
     } else {
-        const Strongroom__OffsiteEntry *base = base_of(backup);
+        const Strongroom__BackupEntry *base = base_of(backup);
         sr_check(base != NULL);
         manifest->base_archive_id = base->archive_id;
         manifest->oldest_sequence =

@@ -19,7 +19,7 @@ struct sr_backup {
     const struct sr_config_target *config;
     struct sr_target *target;
     struct sr_key_keeper *keys;
-    const Strongroom__OffsiteRecord *catalog; /* the backup catalogue, as of the claim */
+    const Strongroom__BackupCatalog *catalog; /* the backup catalogue, as of the claim */
     enum sr_archive_kind kind;
     uint64_t sequence;
     uint64_t prefix_id;     /* the cluster id in its name */

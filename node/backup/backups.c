@@ -63,7 +63,7 @@ static enum sr_backup_rank rank(void *arg)
 static bool is_member(void *arg, uint64_t member)
 {
     const struct sr_backups *backups = arg;
-    Strongroom__ClusterRecord *membership = NULL;
+    Strongroom__Membership *membership = NULL;
     if (sr_store_membership(backups->store, &membership, NULL) != SR_OK) {
         return true;
     }
@@ -71,23 +71,23 @@ static bool is_member(void *arg, uint64_t member)
     for (size_t i = 0; i < membership->n_members && !found; i++) {
         found = membership->members[i]->id == member;
     }
-    strongroom__cluster_record__free_unpacked(membership, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     return found;
 }
 
 static unsigned level(void *arg)
 {
     const struct sr_backups *backups = arg;
-    Strongroom__ClusterRecord *membership = NULL;
+    Strongroom__Membership *membership = NULL;
     if (sr_store_membership(backups->store, &membership, NULL) != SR_OK) {
         return 0;
     }
     unsigned found = sr_cluster_level(membership);
-    strongroom__cluster_record__free_unpacked(membership, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     return found;
 }
 
-static enum sr_api_error change(void *arg, const Strongroom__OffsiteChange *wanted)
+static enum sr_api_error change(void *arg, const Strongroom__BackupChange *wanted)
 {
     const struct sr_backups *backups = arg;
     unsigned timeout_ms =

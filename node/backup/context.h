@@ -31,7 +31,7 @@ struct sr_backup_env {
     bool (*is_member)(void *arg, uint64_t member);
     unsigned (*level)(void *arg); /* the cluster's feature level (proto/level.h); 0: not known */
     /* Propose @change, and wait until this node has applied it. */
-    enum sr_api_error (*change)(void *arg, const Strongroom__OffsiteChange *change);
+    enum sr_api_error (*change)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*erasure)(void *arg, const Strongroom__ErasureChange *change); /* likewise */
     enum sr_api_error (*audit)(void *arg, const Strongroom__V1__AuditChange *change); /* likewise */
     /* Called when a full backup is in the catalogue; may block. NULL: not called. */

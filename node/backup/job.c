@@ -46,7 +46,7 @@ static uint64_t timeout_ns(const struct sr_backup_job *job)
     return job->context->config->claim_timeout_ms * UINT64_C(1000000);
 }
 
-static bool holds(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim)
+static bool holds(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim)
 {
     return claim != NULL && claim->member_id == job->context->member_id &&
            claim->token == job->token;
@@ -54,7 +54,7 @@ static bool holds(const struct sr_backup_job *job, const Strongroom__OffsiteClai
 
 /* Whether we may claim now. The claim may be free, or belong to a removed member, to ourselves
  * before a restart, or to a member that no longer renews it. */
-static bool may_claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
+static bool may_claim(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                       enum sr_backup_rank rank)
 {
     const struct sr_backup_context *context = job->context;
@@ -69,18 +69,18 @@ static bool may_claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim 
            !context->env.is_member(context->env.arg, claim->member_id);
 }
 
-enum sr_api_error job_propose(const struct sr_backup_job *job, Strongroom__OffsiteChange *change)
+enum sr_api_error job_propose(const struct sr_backup_job *job, Strongroom__BackupChange *change)
 {
     return job->context->env.change(job->context->env.arg, change);
 }
 
 static enum sr_api_error propose_claim(struct sr_backup_job *job,
-                                       const Strongroom__OffsiteClaim *before)
+                                       const Strongroom__BackupClaim *before)
 {
     const struct sr_backup_context *context = job->context;
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteClaimChange claim = STRONGROOM__OFFSITE_CLAIM_CHANGE__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupClaimChange claim = STRONGROOM__BACKUP_CLAIM_CHANGE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM;
     change.claim = &claim;
     claim.target = job->config->name;
     claim.kind = job->kind;
@@ -95,7 +95,7 @@ static enum sr_api_error propose_claim(struct sr_backup_job *job,
 }
 
 /* Claim the backup, and replace @before (NULL: the claim is free). */
-static bool claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim *before)
+static bool claim(struct sr_backup_job *job, const Strongroom__BackupClaim *before)
 {
     enum sr_api_error error = propose_claim(job, before);
     if (error == SR_API_BACKUP_CATALOG_FULL) {
@@ -119,10 +119,10 @@ static bool claim(struct sr_backup_job *job, const Strongroom__OffsiteClaim *bef
 
 /* ---- A round ---- */
 
-static Strongroom__OffsiteRecord *load_catalog(const struct sr_backup_job *job)
+static Strongroom__BackupCatalog *load_catalog(const struct sr_backup_job *job)
 {
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     if (sr_store_catalog_epoch(job->context->store) == 0 ||
         sr_store_catalog(job->context->store, &catalog, &err) != SR_OK) {
         return NULL;
@@ -131,11 +131,11 @@ static Strongroom__OffsiteRecord *load_catalog(const struct sr_backup_job *job)
 }
 
 /* Our claim in the catalogue, or NULL. Free *ret in any case. */
-static const Strongroom__OffsiteClaim *held_claim(const struct sr_backup_job *job,
-                                                  Strongroom__OffsiteRecord **ret)
+static const Strongroom__BackupClaim *held_claim(const struct sr_backup_job *job,
+                                                  Strongroom__BackupCatalog **ret)
 {
     *ret = load_catalog(job);
-    const Strongroom__OffsiteClaim *held =
+    const Strongroom__BackupClaim *held =
         *ret == NULL ? NULL : sr_backup_claim(*ret, job->config->name, job->kind);
     return holds(job, held) ? held : NULL;
 }
@@ -144,8 +144,8 @@ static const Strongroom__OffsiteClaim *held_claim(const struct sr_backup_job *jo
 static bool select_claimed_prefix(struct sr_backup_job *job)
 {
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *catalog = NULL;
-    const Strongroom__OffsiteClaim *held = held_claim(job, &catalog);
+    Strongroom__BackupCatalog *catalog = NULL;
+    const Strongroom__BackupClaim *held = held_claim(job, &catalog);
     int status = SR_NOT_FOUND;
     if (held != NULL) {
         atomic_store(&job->lost, false);
@@ -155,27 +155,27 @@ static bool select_claimed_prefix(struct sr_backup_job *job)
     if (held != NULL && status != SR_OK) {
         job_fail(job, held, &err);
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return status == SR_OK;
 }
 
 static void back_up_claimed(struct sr_backup_job *job)
 {
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     if (!select_claimed_prefix(job)) {
         return;
     }
-    const Strongroom__OffsiteClaim *held = held_claim(job, &catalog);
+    const Strongroom__BackupClaim *held = held_claim(job, &catalog);
     if (held != NULL) {
         job_run(job, catalog, held);
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-static void check_catalog(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
-    const Strongroom__OffsiteClaim *found = sr_backup_claim(catalog, job->config->name, job->kind);
+    const Strongroom__BackupClaim *found = sr_backup_claim(catalog, job->config->name, job->kind);
     enum sr_backup_rank rank = context->env.rank(context->env.arg);
     bool ours = holds(job, found);
     bool due = job_is_due(job, catalog);
@@ -197,12 +197,12 @@ void sr_backup_job_step(struct sr_backup_job *job)
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
         sr_key_keeper_step(&job->keys);
     }
-    Strongroom__OffsiteRecord *catalog = load_catalog(job);
+    Strongroom__BackupCatalog *catalog = load_catalog(job);
     if (catalog == NULL) {
         return;
     }
     check_catalog(job, catalog);
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 /* Whether the backup makes progress. A job may hang in a system call that nothing can end, on a
@@ -244,9 +244,9 @@ void sr_backup_job_renew(struct sr_backup_job *job)
         leave_to_others(job);
         return;
     }
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteRenew renew = STRONGROOM__OFFSITE_RENEW__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRenew renew = STRONGROOM__BACKUP_RENEW__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW;
     change.renew = &renew;
     renew.number = number;
     /* If the job has ended its claim meanwhile, the number has changed. */
@@ -258,14 +258,14 @@ void sr_backup_job_renew(struct sr_backup_job *job)
 
 /* ---- How far it is ---- */
 
-static uint64_t chain_end(const Strongroom__OffsiteRecord *catalog, const char *name,
+static uint64_t chain_end(const Strongroom__BackupCatalog *catalog, const char *name,
                           enum sr_archive_kind kind)
 {
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, kind);
-    return chain == NULL ? 0 : chain->ended_ms;
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, kind);
+    return chain == NULL ? 0 : chain->finished_ms;
 }
 
-static void measure_lag(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
     int64_t since = 0;
@@ -288,7 +288,7 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__OffsiteReco
                  behind > 0 && now_ms > came_ms ? (int64_t)(now_ms - came_ms) : 0);
 }
 
-void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     sr_gauge_set(&job->metrics.last_success_ms,
                  (int64_t)chain_end(catalog, job->config->name, job->kind));

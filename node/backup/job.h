@@ -84,7 +84,7 @@ void sr_backup_job_step(struct sr_backup_job *job);
 /* Renew our claim, if there is one, and its backup makes progress. */
 void sr_backup_job_renew(struct sr_backup_job *job);
 /* Measure how far this target is behind the store, and set the metrics. */
-void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog);
+void sr_backup_job_measure(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
 /* prune.c: remove backups that need not be kept any more, first from the catalogue, then from the
  * target. A failure is logged, and the next backup tries again. */

@@ -27,11 +27,11 @@ static bool is_hash(const struct sr_backup *backup, const ProtobufCBinaryData *h
 }
 
 static enum job_fate fate_in(const struct sr_backup_job *job, const struct sr_backup *backup,
-                             const Strongroom__OffsiteRecord *catalog)
+                             const Strongroom__BackupCatalog *catalog)
 {
     const char *name = job->config->name;
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, job->kind);
-    const Strongroom__OffsiteEntry *entry = sr_backup_entry(catalog, name, backup->sequence);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);
+    const Strongroom__BackupEntry *entry = sr_backup_entry(catalog, name, backup->sequence);
     if (job->kind == SR_ARCHIVE_FULL && entry != NULL && is_hash(backup, &entry->manifest_sha256)) {
         return JOB_ENTERED;
     }
@@ -46,12 +46,12 @@ static enum job_fate fate_in(const struct sr_backup_job *job, const struct sr_ba
 enum job_fate job_fate_of(const struct sr_backup_job *job, const struct sr_backup *backup)
 {
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     if (sr_store_catalog(job->context->store, &catalog, &err) != SR_OK) {
         return JOB_PASSED;
     }
     enum job_fate fate = fate_in(job, backup, catalog);
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return fate;
 }
 
@@ -71,10 +71,10 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
                  bool go_on, struct sr_err *err)
 {
     sr_check(backup->is_uploaded && backup->kind == job->kind);
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteComplete done = STRONGROOM__OFFSITE_COMPLETE__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupComplete done = STRONGROOM__BACKUP_COMPLETE__INIT;
     uint8_t keys[SR_KEY_ID_BYTES];
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE;
     change.complete = &done;
     done.number = number;
     done.archive_id = bytes_of(backup->info.header.id, SR_ARCHIVE_ID_BYTES);
@@ -82,18 +82,18 @@ int job_complete(const struct sr_backup_job *job, struct sr_backup *backup, uint
     done.until_revision = backup->info.header.revision;
     done.index = backup->info.header.index;
     done.size = backup->info.bytes;
-    done.ended_ms = backup->ended_ms;
+    done.finished_ms = backup->ended_ms;
     done.newest_change_ms = backup->newest_change_ms;
     done.locked_until_ms = backup->locked_until_ms;
     done.state_hash = bytes_of(backup->info.keyed_state, sizeof(backup->info.keyed_state));
-    done.go_on = go_on;
+    done.keep_claim = go_on;
     done.audit_until = backup->info.audit.head.number;
     if (job_acts_at(job, SR_FEATURE_LEVEL_TRUST)) {
         done.since_revision = backup->info.header.since;
         memcpy(keys, job->context->keys, sizeof(keys));
         done.keys = bytes_of(keys, sizeof(keys));
     }
-    done.dates_entry = job->kind == SR_ARCHIVE_FULL && job_acts_at(job, SR_FEATURE_LEVEL_LEASES);
+    done.sets_entry_time = job->kind == SR_ARCHIVE_FULL && job_acts_at(job, SR_FEATURE_LEVEL_LEASES);
     for (;;) {
         enum sr_api_error error = job_propose(job, &change);
         if (error == SR_API_NONE || job_fate_of(job, backup) == JOB_ENTERED) {

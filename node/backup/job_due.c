@@ -15,12 +15,12 @@ uint64_t job_now_ns(const struct sr_backup_job *job)
     return job->context->env.monotonic_ns(job->context->env.arg);
 }
 
-bool job_since(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
+bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since)
 {
     const char *name = job->config->name;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, name, false);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, name, false);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
     if (newest == NULL) {
         return false;
     }
@@ -33,7 +33,7 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__OffsiteRecord 
 /* Whether @newest has been known here for a whole interval of the schedule, although its time is in
  * the future. Then a clock was or is wrong. A backup is due, or there would be none until that
  * time. */
-static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__OffsiteEntry *newest,
+static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__BackupEntry *newest,
                                uint64_t wall_ms)
 {
     const struct sr_schedule *schedule = &job->context->schedule;
@@ -42,11 +42,11 @@ static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__
         job->seen_sequence = newest->sequence;
         job->seen_ns = job_now_ns(job);
     }
-    return newest->begun_ms > wall_ms &&
+    return newest->started_ms > wall_ms &&
            job_now_ns(job) - job->seen_ns >= interval_ms * UINT64_C(1000000);
 }
 
-static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__OffsiteChain *chain)
+static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__BackupChain *chain)
 {
     return chain->keys.len == SR_KEY_ID_BYTES &&
            memcmp(chain->keys.data, job->context->keys, SR_KEY_ID_BYTES) == 0;
@@ -56,13 +56,13 @@ static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__Offs
  * People who only have the new keys could not restore those. Each member checks this once after its
  * start, and when another begins to use the new keys. So members whose configurations always differ
  * do not make full backups in turns. */
-static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-                             const Strongroom__OffsiteEntry *newest)
+static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+                             const Strongroom__BackupEntry *newest)
 {
     const struct sr_backup_context *context = job->context;
     const char *name = job->config->name;
-    const Strongroom__OffsiteChain *full = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
-    const Strongroom__OffsiteChain *incremental = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *full = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
+    const Strongroom__BackupChain *incremental = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
     if (!job->saw_keys && context->env.level(context->env.arg) >= SR_FEATURE_LEVEL_TRUST) {
         job->saw_keys = true;
         job->other_keys = has_our_keys(job, full) ? 0 : newest->sequence;
@@ -74,26 +74,26 @@ static bool are_keys_changed(struct sr_backup_job *job, const Strongroom__Offsit
 
 /* Whether the newest full backup is missing, or incremental ones after it. In both cases those that
  * follow need a newer full one. */
-static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-                           const Strongroom__OffsiteEntry *newest)
+static bool is_newest_lost(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+                           const Strongroom__BackupEntry *newest)
 {
-    const Strongroom__OffsiteChain *incremental =
+    const Strongroom__BackupChain *incremental =
         sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
     return newest->missing_ms != 0 ||
            (incremental != NULL && incremental->since_revision > newest->revision);
 }
 
 /* A restore looks for entries of the audit log only behind a full backup that has some. */
-static bool lacks_audit(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+static bool lacks_audit(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     return sr_store_audit_span(job->context->store).head.number > 0 &&
            sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_FULL)->audit_until == 0;
 }
 
-static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     uint64_t wall_ms = context->env.wall_ms(context->env.arg);
     bool is_overdue = newest != NULL && is_due_by_elapsed_time(job, newest, wall_ms);
     return atomic_load(&job->wanted) || is_overdue ||
@@ -103,10 +103,10 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__OffsiteReco
              !sr_backup_can_decrypt(catalog, newest) || /* a new one is signed with the current key, and
                                                      * names the others */
              are_keys_changed(job, catalog, newest))) ||
-           sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->begun_ms, wall_ms);
+           sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->started_ms, wall_ms);
 }
 
-static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     int64_t since = 0;
     uint64_t every_ns = job->context->config->changes_every_ms * UINT64_C(1000000);
@@ -117,7 +117,7 @@ static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__Offs
            (job->last_look_ns == 0 || job_now_ns(job) - job->last_look_ns >= every_ns);
 }
 
-bool job_is_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     bool due =
         job->kind == SR_ARCHIVE_FULL ? is_full_due(job, catalog) : is_incremental_due(job, catalog);

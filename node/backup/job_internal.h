@@ -19,10 +19,10 @@
 /* The revision after which the next incremental backup begins. Usually that is where the last one
  * ended. It is the revision of the newest full backup when there are no incremental ones yet, or
  * when the next changes have been compacted away. False: there is no full backup yet. */
-bool job_since(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
+bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since);
 
-enum sr_api_error job_propose(const struct sr_backup_job *job, Strongroom__OffsiteChange *change);
+enum sr_api_error job_propose(const struct sr_backup_job *job, Strongroom__BackupChange *change);
 
 /* Note a failure: count it, log @text, and wait before the next attempt, longer each time. */
 void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, const char *text);
@@ -32,29 +32,29 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
 bool job_acts_at(const struct sr_backup_job *job, unsigned level);
 
 /* Check from time to time that the backups still exist. */
-void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog);
+void job_look_after(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
 /* Decide where a new chain goes, before its first backup is made with @claim. This may change the
  * record and the claim's sequence, so read both again.
  * SR_REJECTED: it has to go to a place that not all members support. SR_AGAIN: the record was not
  * changed. Any other status comes from the target. */
-int job_select_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-               const Strongroom__OffsiteClaim *claim, struct sr_err *err);
+int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+               const Strongroom__BackupClaim *claim, struct sr_err *err);
 
 /* End @claim without a backup, because of @err from the target. */
-void job_fail(struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
+void job_fail(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
               const struct sr_err *err);
 
 /* Make the backup that is due with @claim, which is ours. Then end the claim or keep it. */
-void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-             const Strongroom__OffsiteClaim *claim);
+void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+             const Strongroom__BackupClaim *claim);
 
 /* ---- job_due.c ---- */
 
 /* The monotonic time of the job's env. */
 uint64_t job_now_ns(const struct sr_backup_job *job);
 /* Whether a backup of this job is due, by @catalog. */
-bool job_is_due(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog);
+bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
 /* ---- job_complete.c ---- */
 

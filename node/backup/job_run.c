@@ -57,11 +57,11 @@ static void give_back(struct sr_backup_job *job, uint64_t number, const char *re
 {
     const struct sr_backup_context *context = job->context;
     char text[SR_BACKUP_REASON_BYTES_MAX];
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteFail failed = STRONGROOM__OFFSITE_FAIL__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupFail failed = STRONGROOM__BACKUP_FAIL__INIT;
     atomic_store(&job->claim_number, 0);
     cut(text, sizeof(text), reason);
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL;
     change.fail = &failed;
     failed.number = number;
     failed.now_ms = context->env.wall_ms(context->env.arg);
@@ -89,7 +89,7 @@ static void fail_backup(struct sr_backup_job *job, const struct sr_backup *backu
     give_back(job, number, err->text);
 }
 
-void job_fail(struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
+void job_fail(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
               const struct sr_err *err)
 {
     job->spent_sequence = claim->sequence;
@@ -265,8 +265,8 @@ static int make_wanted_backup(struct sr_backup_job *job, struct sr_backup *backu
     return status;
 }
 
-void job_run(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-             const Strongroom__OffsiteClaim *claim)
+void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+             const Strongroom__BackupClaim *claim)
 {
     sr_check(claim->kind == job->kind);
     const struct sr_backup_context *context = job->context;

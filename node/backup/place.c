@@ -13,7 +13,7 @@
 /* ---- One ---- */
 
 int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
-                   const Strongroom__OffsiteRecord *catalog, const char *target_name,
+                   const Strongroom__BackupCatalog *catalog, const char *target_name,
                    enum sr_owner *ret, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -57,7 +57,7 @@ static int take_head(void *arg, const void *data, size_t size, struct sr_err *er
 }
 
 bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__OffsiteRecord *catalog)
+                           const Strongroom__BackupCatalog *catalog)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_err ignored = {0};
@@ -74,14 +74,14 @@ bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_p
 
 /* Who may sign results: the cluster, with its current and former keys, and machines with one of its
  * recovery keys. */
-static size_t list_tester_keys(const Strongroom__OffsiteRecord *catalog,
+static size_t list_tester_keys(const Strongroom__BackupCatalog *catalog,
                            const struct sr_backup_context *context,
                            uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES])
 {
     size_t count = 0;
     memcpy(keys[count++], catalog->public_key.data, SR_SIGNING_BYTES);
-    for (size_t i = 0; i < catalog->n_former; i++) {
-        memcpy(keys[count++], catalog->former[i]->public_key.data, SR_SIGNING_BYTES);
+    for (size_t i = 0; i < catalog->n_retired_keys; i++) {
+        memcpy(keys[count++], catalog->retired_keys[i]->public_key.data, SR_SIGNING_BYTES);
     }
     for (size_t i = 0; i < context->recovery_count; i++) {
         memcpy(keys[count++], context->recovery[i].signing_key, SR_SIGNING_BYTES);
@@ -90,12 +90,12 @@ static size_t list_tester_keys(const Strongroom__OffsiteRecord *catalog,
 }
 
 bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_object_parts *parts,
-                           const Strongroom__OffsiteRecord *catalog,
+                           const Strongroom__BackupCatalog *catalog,
                            const struct sr_backup_context *context)
 {
     uint8_t keys[TESTERS_MAX][SR_SIGNING_BYTES];
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    Strongroom__Proof *result = NULL;
+    Strongroom__RestoreTestResult *result = NULL;
     struct sr_err ignored = {0};
     uint8_t *data = NULL;
     size_t size = 0;
@@ -105,7 +105,7 @@ bool sr_prefix_is_own_test_result(struct sr_target *target, const struct sr_obje
         sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) == SR_OK &&
         sr_test_result_open((struct sr_bytes){data, size}, parts->cluster_id, keys, count, &result,
                       &ignored) == SR_OK;
-    strongroom__proof__free_unpacked(result, NULL);
+    strongroom__restore_test_result__free_unpacked(result, NULL);
     sr_free(data);
     return is;
 }
@@ -139,7 +139,7 @@ static int take_object(void *arg, const struct sr_target_object *object, struct 
 
 /* Whether the newest changes at @prefix_id are somebody else's. They may outlive their full backups. */
 static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
-                           const Strongroom__OffsiteRecord *catalog, bool *ret_others,
+                           const Strongroom__BackupCatalog *catalog, bool *ret_others,
                            struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
@@ -161,7 +161,7 @@ static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
 /* Full backups are checked. The incremental ones belong to the same owner, and are looked at when
  * there is no full one. */
 int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive_kind kind,
-                  const Strongroom__OffsiteRecord *catalog, struct sr_prefix_contents *ret,
+                  const Strongroom__BackupCatalog *catalog, struct sr_prefix_contents *ret,
                   struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];

@@ -17,7 +17,7 @@
 #define EVERY 10
 
 struct seen {
-    const Strongroom__OffsiteRecord *catalog;
+    const Strongroom__BackupCatalog *catalog;
     const char *target;
     unsigned *types; /* for each entry of the record: which of its objects exist, as bits */
 };
@@ -31,7 +31,7 @@ static int each_full(void *arg, const struct sr_target_object *object, struct sr
         return SR_OK;
     }
     for (size_t i = 0; i < seen->catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = seen->catalog->entry[i];
+        const Strongroom__BackupEntry *entry = seen->catalog->entry[i];
         if (entry->sequence == parts.sequence && entry->revision == parts.revision &&
             strcmp(entry->target, seen->target) == 0) {
             seen->types[i] |= 1u << parts.type;
@@ -43,13 +43,13 @@ static int each_full(void *arg, const struct sr_target_object *object, struct sr
 static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t incremental_until,
                          bool missing)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteMissing report = STRONGROOM__OFFSITE_MISSING__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING;
     change.missing = &report;
     report.target = job->config->name;
     report.sequence = sequence;
-    report.changes_until = incremental_until;
+    report.incremental_until = incremental_until;
     report.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
     sr_count(&job->metrics.missed, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "offsite",
@@ -64,7 +64,7 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
     }
 }
 
-static void check_full_backups(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
+static void check_full_backups(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                               uint64_t prefix_id)
 {
     static const unsigned both = 1u << SR_OBJECT_ARCHIVE | 1u << SR_OBJECT_MANIFEST;
@@ -76,7 +76,7 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Offs
     sr_object_prefix(prefix_id, SR_ARCHIVE_FULL, prefix);
     int status = sr_target_list(job->target, prefix, each_full, &seen, &err);
     for (size_t i = 0; status == SR_OK && i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
         bool missing = seen.types[i] != both;
         if (strcmp(entry->target, seen.target) == 0 && missing != (entry->missing_ms != 0)) {
             report_missing(job, entry->sequence, 0, missing);
@@ -104,10 +104,10 @@ static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t pre
 /* Check the last incremental backup, because the next one builds on it. Where much is written, that
  * one is younger than any deletion. So check also the one that was the last at the look before, if
  * the newest state still needs it. */
-static void check_incrementals(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-                            const Strongroom__OffsiteChain *chain, uint64_t prefix_id)
+static void check_incrementals(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+                            const Strongroom__BackupChain *chain, uint64_t prefix_id)
 {
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     bool is_needed = newest != NULL && job->looked_revision > newest->revision &&
                      job->looked_revision > chain->since_revision &&
                      job->looked_revision < chain->until_revision;
@@ -120,12 +120,12 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Offs
     job->looked_revision = chain->until_revision;
 }
 
-void job_look_after(struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog)
+void job_look_after(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
     uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
     uint64_t every_ns = EVERY * context->config->claim_timeout_ms * UINT64_C(1000000);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);
     if (chain == NULL || chain->last_sequence == 0 || now_ns - job->looked_ns < every_ns) {
         return;
     }

@@ -85,15 +85,15 @@ static void list_entries(struct prune *prune)
 {
     const char *target = prune->job->config->name;
     for (size_t i = 0; i < prune->catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = prune->catalog->entry[i];
+        const Strongroom__BackupEntry *entry = prune->catalog->entry[i];
         if (strcmp(entry->target, target) == 0) {
             prune->list[prune->count++] = (struct sr_retained){
                 .sequence = entry->sequence,
                 .revision = entry->revision,
-                .begun_ms = entry->begun_ms,
+                .begun_ms = entry->started_ms,
                 .locked_until_ms = entry->locked_until_ms,
-                .tested = entry->proven,
-                .failed = entry->drilled_ms > 0 && !entry->proven,
+                .tested = entry->test_passed,
+                .failed = entry->tested_ms > 0 && !entry->test_passed,
                 .missing_ms = entry->missing_ms,
             };
         }
@@ -113,9 +113,9 @@ static bool is_locked(const struct prune *prune, const struct sr_target_object *
  * they found. */
 static uint64_t before_chain(const struct prune *prune, enum sr_archive_kind kind)
 {
-    const Strongroom__OffsiteChain *chain =
+    const Strongroom__BackupChain *chain =
         sr_backup_chain(prune->catalog, prune->job->config->name, kind);
-    uint64_t forgotten = prune->catalog->forgotten_sequence;
+    uint64_t forgotten = prune->catalog->removed_sequence;
     if (chain == NULL) {
         return UINT64_MAX;
     }
@@ -131,7 +131,7 @@ static int each_stray(void *arg, const struct sr_target_object *object, struct s
     struct batch *batch = arg;
     const struct prune *prune = batch->prune;
     const char *target = prune->job->config->name;
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(prune->catalog, target, SR_ARCHIVE_FULL);
+    const Strongroom__BackupChain *chain = sr_backup_chain(prune->catalog, target, SR_ARCHIVE_FULL);
     struct sr_object_parts parts;
     bool is_stray = chain != NULL && sr_object_parse(object->name, &parts) &&
                     parts.kind == SR_ARCHIVE_FULL &&
@@ -157,7 +157,7 @@ static int each_incremental(void *arg, const struct sr_target_object *object, st
 {
     (void)err;
     struct prune *prune = arg;
-    const Strongroom__OffsiteChain *chain =
+    const Strongroom__BackupChain *chain =
         sr_backup_chain(prune->catalog, prune->job->config->name, SR_ARCHIVE_INCREMENTAL);
     struct sr_object_parts parts;
     if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_INCREMENTAL) {
@@ -230,9 +230,9 @@ static size_t last_tested(const struct prune *prune)
 static bool announce(const struct prune *prune)
 {
     uint64_t *sequences = sr_alloc((prune->count + 1) * sizeof(*sequences));
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsitePrune gone = STRONGROOM__OFFSITE_PRUNE__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupPrune gone = STRONGROOM__BACKUP_PRUNE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE;
     change.prune = &gone;
     gone.target = prune->job->config->name;
     gone.sequence = sequences;
@@ -241,19 +241,19 @@ static bool announce(const struct prune *prune)
             sequences[gone.n_sequence++] = prune->list[i].sequence;
         }
     }
-    gone.changes_before = prune->incremental_before;
-    gone.changes_objects = prune->incremental_objects;
-    gone.changes_bytes = prune->incremental_bytes;
-    gone.changes_until =
+    gone.incremental_before = prune->incremental_before;
+    gone.incremental_objects = prune->incremental_objects;
+    gone.incremental_bytes = prune->incremental_bytes;
+    gone.incremental_until =
         job_acts_at(prune->job, SR_FEATURE_LEVEL_TRUST) ? prune->incremental_revision : 0;
-    bool any = gone.n_sequence > 0 || gone.changes_before > 0;
+    bool any = gone.n_sequence > 0 || gone.incremental_before > 0;
     enum sr_api_error error = any ? job_propose(prune->job, &change) : SR_API_NONE;
     if (error != SR_API_NONE) {
         sr_log(SR_LOG_WARN, "offsite", "nothing is pruned, ignoring", "target=%s reason=\"%s\"",
                prune->job->config->name, sr_api_error_text(error));
     } else if (any) {
         sr_log(SR_LOG_INFO, "offsite", "pruned", "target=%s full=%zu changes=%" PRIu64,
-               prune->job->config->name, gone.n_sequence, gone.changes_objects);
+               prune->job->config->name, gone.n_sequence, gone.incremental_objects);
     }
     sr_free(sequences);
     return any && error == SR_API_NONE;
@@ -288,7 +288,7 @@ void sr_backup_job_prune(struct sr_backup_job *job)
 {
     const struct sr_backup_context *context = job->context;
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     if (sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
@@ -300,5 +300,5 @@ void sr_backup_job_prune(struct sr_backup_job *job)
     prune.list = sr_zalloc((catalog->n_entry + 1) * sizeof(*prune.list));
     prune_all(&prune);
     sr_free(prune.list);
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }

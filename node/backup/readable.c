@@ -59,28 +59,28 @@ static const struct sr_config_target *find_target(const struct sr_config_backup 
 
 /* @successor_ms: the date of the next tested backup at the target; 0: there is none. */
 static uint64_t expiry(const struct sr_config_backup *config,
-                       const Strongroom__OffsiteEntry *entry, uint64_t successor_ms)
+                       const Strongroom__BackupEntry *entry, uint64_t successor_ms)
 {
     const unsigned counts[PERIODS] = {config->retention.daily, config->retention.monthly,
                                       config->retention.yearly};
-    uint64_t until_ms = later(entry->locked_until_ms, window_end(config, entry->begun_ms));
-    until_ms = later(until_ms, entry->begun_ms + config->retention.last * interval_ms(config));
+    uint64_t until_ms = later(entry->locked_until_ms, window_end(config, entry->started_ms));
+    until_ms = later(until_ms, entry->started_ms + config->retention.last * interval_ms(config));
     for (enum period period = DAY; period < PERIODS; period++) {
-        if (successor_ms == 0 || successor_ms >= period_start(period, entry->begun_ms, 1)) {
-            until_ms = later(until_ms, period_start(period, entry->begun_ms, counts[period]) +
+        if (successor_ms == 0 || successor_ms >= period_start(period, entry->started_ms, 1)) {
+            until_ms = later(until_ms, period_start(period, entry->started_ms, counts[period]) +
                                            interval_ms(config));
         }
     }
     return until_ms;
 }
 
-static uint64_t successor_of(const Strongroom__OffsiteRecord *catalog, size_t position)
+static uint64_t successor_of(const Strongroom__BackupCatalog *catalog, size_t position)
 {
     const char *target = catalog->entry[position]->target;
     for (size_t i = position + 1;
          i < catalog->n_entry && strcmp(catalog->entry[i]->target, target) == 0; i++) {
-        if (catalog->entry[i]->proven && catalog->entry[i]->missing_ms == 0) {
-            return catalog->entry[i]->begun_ms;
+        if (catalog->entry[i]->test_passed && catalog->entry[i]->missing_ms == 0) {
+            return catalog->entry[i]->started_ms;
         }
     }
     return 0;
@@ -98,7 +98,7 @@ static void add(struct sr_readable_backups *readable, Strongroom__V1__ReadableBa
 /* Locked backups can outlive their catalog entries, so the lock period counts even without any. */
 static void add_incremental(struct sr_readable_backups *readable,
                             const struct sr_config_backup *config,
-                            const Strongroom__OffsiteChain *chain,
+                            const Strongroom__BackupChain *chain,
                             const Strongroom__LegacyErasure *erasure, uint64_t now_ms)
 {
     const struct sr_config_target *target = find_target(config, chain->target);
@@ -115,7 +115,7 @@ static void add_incremental(struct sr_readable_backups *readable,
 }
 
 struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
-                                                const Strongroom__OffsiteRecord *catalog,
+                                                const Strongroom__BackupCatalog *catalog,
                                                 const Strongroom__LegacyErasure *erasure,
                                                 uint64_t now_ms)
 {
@@ -125,7 +125,7 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
         return readable;
     }
     for (size_t i = 0; i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
         Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
         if (entry->index >= erasure->index) {
             continue;

@@ -22,7 +22,7 @@ struct sr_readable_backups {
 /* The backups in @catalog from before @erasure, with their expiry by @config. Both of these may be
  * NULL. The result borrows from @catalog; release it with sr_free. */
 struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
-                                                const Strongroom__OffsiteRecord *catalog,
+                                                const Strongroom__BackupCatalog *catalog,
                                                 const Strongroom__LegacyErasure *erasure,
                                                 uint64_t now_ms);
 

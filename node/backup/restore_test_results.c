@@ -30,17 +30,17 @@ static bool is_decided(enum sr_api_error error)
            error == SR_API_STOPPED;
 }
 
-bool restore_test_publish(struct restore_test_job *job, const Strongroom__OffsiteProven *outcome)
+bool restore_test_publish(struct restore_test_job *job, const Strongroom__BackupRestoreTest *outcome)
 {
     union {
-        const Strongroom__OffsiteProven *in;
-        Strongroom__OffsiteProven *out;
+        const Strongroom__BackupRestoreTest *in;
+        Strongroom__BackupRestoreTest *out;
     } cast = {.in = outcome}; /* protobuf-c has no const, and does not write when it packs */
     const struct sr_restore_tests *tests = job->tests;
     enum sr_api_error error = SR_API_STOPPED;
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN;
-    change.proven = cast.out;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
+    change.restore_test = cast.out;
     for (unsigned i = 0; i < ATTEMPTS_MAX && !atomic_load(&tests->stopping); i++) {
         error = tests->options.env.change(tests->options.env.arg, &change);
         if (error == SR_API_NONE || is_decided(error)) {
@@ -65,44 +65,44 @@ static bool equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
 }
 
 /* Whether @result is about @entry, and newer than what is known. */
-static bool is_news(const struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
-                    const Strongroom__Proof *result)
+static bool is_news(const struct restore_test_job *job, const Strongroom__BackupEntry *entry,
+                    const Strongroom__RestoreTestResult *result)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t now_ms = options->env.wall_ms(options->env.arg);
     return result->sequence == entry->sequence && equal(&result->archive_id, &entry->archive_id) &&
            equal(&result->manifest_sha256, &entry->manifest_sha256) &&
-           strcmp(result->target, job->config->name) == 0 && result->ended_ms > entry->drilled_ms &&
-           result->ended_ms <= now_ms + AHEAD_MS;
+           strcmp(result->target, job->config->name) == 0 && result->finished_ms > entry->tested_ms &&
+           result->finished_ms <= now_ms + AHEAD_MS;
 }
 
-static bool enter_result(struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
-                         const Strongroom__Proof *result)
+static bool enter_result(struct restore_test_job *job, const Strongroom__BackupEntry *entry,
+                         const Strongroom__RestoreTestResult *result)
 {
-    Strongroom__OffsiteProven outcome = STRONGROOM__OFFSITE_PROVEN__INIT;
+    Strongroom__BackupRestoreTest outcome = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     outcome.target = job->config->name;
     outcome.sequence = entry->sequence;
     outcome.archive_id = entry->archive_id;
-    outcome.now_ms = result->ended_ms;
-    outcome.duration_ms = result->ended_ms > result->begun_ms ? result->ended_ms - result->begun_ms : 0;
-    outcome.good = result->good;
+    outcome.now_ms = result->finished_ms;
+    outcome.duration_ms = result->finished_ms > result->started_ms ? result->finished_ms - result->started_ms : 0;
+    outcome.success = result->success;
     outcome.reason = result->reason;
     if (!restore_test_publish(job, &outcome)) {
         return false;
     }
     sr_count(&job->metrics.imported, 1);
-    sr_log(result->good ? SR_LOG_INFO : SR_LOG_ERROR, "offsite", "took over the result of a drill",
+    sr_log(result->success ? SR_LOG_INFO : SR_LOG_ERROR, "offsite", "took over the result of a drill",
            "target=%s sequence=%" PRIu64 " by=\"%s\" good=%s reason=\"%s\"", job->config->name,
-           entry->sequence, result->prover, result->good ? "true" : "false", result->reason);
+           entry->sequence, result->tester, result->success ? "true" : "false", result->reason);
     return true;
 }
 
-bool restore_test_import(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
-                       const Strongroom__OffsiteEntry *entry)
+bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                       const Strongroom__BackupEntry *entry)
 {
     const struct sr_restore_tests *tests = job->tests;
     struct sr_err err = {0};
-    Strongroom__Proof *result = NULL;
+    Strongroom__RestoreTestResult *result = NULL;
     char name[SR_OBJECT_NAME_BYTES_MAX];
     uint8_t *data = NULL;
     size_t size = 0;
@@ -125,7 +125,7 @@ bool restore_test_import(struct restore_test_job *job, const Strongroom__Offsite
         return false;
     }
     bool imported = is_news(job, entry, result) && enter_result(job, entry, result);
-    strongroom__proof__free_unpacked(result, NULL);
+    strongroom__restore_test_result__free_unpacked(result, NULL);
     return imported;
 }
 
@@ -149,9 +149,9 @@ static int each_result(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
-void restore_test_import_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
+void restore_test_import_all(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
 {
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     struct sr_err err = {0};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     struct found found = {.prefix = prefix};
@@ -162,9 +162,9 @@ void restore_test_import_all(struct restore_test_job *job, const Strongroom__Off
     }
     size_t count = found.count < LIST_MAX ? found.count : LIST_MAX;
     for (size_t i = 0; i < count && !atomic_load(&job->tests->stopping); i++) {
-        const Strongroom__OffsiteEntry *entry =
+        const Strongroom__BackupEntry *entry =
             sr_backup_entry(catalog, job->config->name, found.sequences[i]);
-        if (entry != NULL && (!entry->proven || entry == newest)) {
+        if (entry != NULL && (!entry->test_passed || entry == newest)) {
             (void)restore_test_import(job, catalog, entry);
         }
     }

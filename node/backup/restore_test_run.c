@@ -61,12 +61,12 @@ static void put_off(struct restore_test_job *job, enum sr_restore_test_reason re
 
 /* ---- The result ---- */
 
-static void publish_result(struct restore_test_job *job, const Strongroom__OffsiteEntry *entry,
+static void publish_result(struct restore_test_job *job, const Strongroom__BackupEntry *entry,
                            const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *body = &result->body;
+    const Strongroom__RestoreTestResult *body = &result->body;
     struct sr_err err = {0};
-    Strongroom__OffsiteProven outcome = STRONGROOM__OFFSITE_PROVEN__INIT;
+    Strongroom__BackupRestoreTest outcome = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
         !atomic_load(&job->tests->stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_PROOF], 1);
@@ -77,9 +77,9 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Offsi
     outcome.target = job->config->name;
     outcome.sequence = entry->sequence;
     outcome.archive_id = entry->archive_id;
-    outcome.now_ms = body->ended_ms;
-    outcome.duration_ms = body->ended_ms > body->begun_ms ? body->ended_ms - body->begun_ms : 0;
-    outcome.good = body->good;
+    outcome.now_ms = body->finished_ms;
+    outcome.duration_ms = body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0;
+    outcome.success = body->success;
     outcome.reason = body->reason;
     if (restore_test_publish(job, &outcome)) {
         job->failures_in_row = 0;
@@ -90,15 +90,15 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Offsi
 
 static void log_result(struct restore_test_job *job, const struct sr_restore_test_result *result)
 {
-    const Strongroom__Proof *body = &result->body;
+    const Strongroom__RestoreTestResult *body = &result->body;
     sr_count(&job->metrics.fetched_bytes, body->bytes);
-    if (body->good) {
+    if (body->success) {
         sr_count(&job->metrics.passed, 1);
         sr_log(SR_LOG_INFO, "offsite", "a drill restored a snapshot",
                "target=%s sequence=%" PRIu64 " revision=%" PRId64 " versions=%" PRIu64
                " bytes=%" PRIu64 " duration_ms=%" PRIu64,
                job->config->name, body->sequence, body->revision, result->versions, body->bytes,
-               body->ended_ms > body->begun_ms ? body->ended_ms - body->begun_ms : 0);
+               body->finished_ms > body->started_ms ? body->finished_ms - body->started_ms : 0);
     } else {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_BAD], 1);
         sr_log(SR_LOG_ERROR, "offsite", "a snapshot cannot be restored",
@@ -109,8 +109,8 @@ static void log_result(struct restore_test_job *job, const struct sr_restore_tes
 
 /* ---- All of it ---- */
 
-static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
-                       const Strongroom__OffsiteEntry *entry, struct sr_restore_test_result **ret,
+static int test_backup(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                       const Strongroom__BackupEntry *entry, struct sr_restore_test_result **ret,
                        struct sr_err *err)
 {
     const struct sr_restore_tests *tests = job->tests;
@@ -147,15 +147,15 @@ static int test_backup(struct restore_test_job *job, const Strongroom__OffsiteRe
 /* Whether the target is about to lose an erased key. A test would bring that back to this node. */
 static bool is_erasing(const struct restore_test_job *job)
 {
-    Strongroom__ErasureRecord *catalog = sr_store_erasure(job->tests->options.store);
+    Strongroom__ErasureState *catalog = sr_store_erasure(job->tests->options.store);
     const Strongroom__ErasureTarget *target = sr_erasure_target(catalog, job->config->name);
-    bool is = target->destroyed < catalog->erasures && target->problem[0] == 0;
+    bool is = target->destroyed < catalog->erasures && target->error[0] == 0;
     sr_erasure_free(catalog);
     return is;
 }
 
-void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
-                      const Strongroom__OffsiteEntry *entry)
+void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                      const Strongroom__BackupEntry *entry)
 {
     struct sr_err err = {0};
     struct sr_restore_test_result *result = NULL;

@@ -39,7 +39,7 @@ static uint64_t timeout_ns(const struct sr_restore_tests *tests)
 
 /* ---- Is a test due, and ours? ---- */
 
-static void track_newest(struct restore_test_job *job, const Strongroom__OffsiteEntry *newest)
+static void track_newest(struct restore_test_job *job, const Strongroom__BackupEntry *newest)
 {
     if (job->seen_sequence != newest->sequence) {
         job->seen_sequence = newest->sequence;
@@ -49,7 +49,7 @@ static void track_newest(struct restore_test_job *job, const Strongroom__Offsite
     }
 }
 
-static bool is_ours(const struct restore_test_job *job, const Strongroom__OffsiteEntry *newest)
+static bool is_ours(const struct restore_test_job *job, const Strongroom__BackupEntry *newest)
 {
     return newest->member_id == job->tests->options.member_id;
 }
@@ -58,14 +58,14 @@ static bool is_ours(const struct restore_test_job *job, const Strongroom__Offsit
  * backup and the last test took. The leader waits longer, and members do not all begin at the same
  * moment. */
 static uint64_t grace_period_ns(const struct restore_test_job *job,
-                            const Strongroom__OffsiteRecord *catalog,
-                            const Strongroom__OffsiteEntry *newest, enum sr_backup_rank rank)
+                            const Strongroom__BackupCatalog *catalog,
+                            const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
-    const Strongroom__OffsiteEntry *tested = sr_backup_newest(catalog, job->config->name, true);
+    const Strongroom__BackupEntry *tested = sr_backup_newest(catalog, job->config->name, true);
     uint64_t backed_up_ms =
-        newest->ended_ms > newest->begun_ms ? newest->ended_ms - newest->begun_ms : 0;
-    uint64_t test_ms = tested == NULL ? 0 : tested->drill_duration_ms;
+        newest->finished_ms > newest->started_ms ? newest->finished_ms - newest->started_ms : 0;
+    uint64_t test_ms = tested == NULL ? 0 : tested->test_duration_ms;
     uint64_t least_ns = GRACE_FACTOR * timeout_ns(job->tests);
     uint64_t grace_ns = least_ns + 4 * (backed_up_ms + test_ms) * UINT64_C(1000000);
     grace_ns += grace_ns / 8 * (options->member_id % 8);
@@ -74,28 +74,28 @@ static uint64_t grace_period_ns(const struct restore_test_job *job,
 
 /* Whether enough time has passed since the last test. A test with a time in the future had a wrong
  * clock and does not count. Otherwise there would be none until that time has come. */
-static bool has_rested(const struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
+static bool has_rested(const struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t now_ms = options->env.wall_ms(options->env.arg);
     uint64_t last_ms = 0;
     for (size_t i = 0; i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
-        if (strcmp(entry->target, job->config->name) == 0 && entry->drilled_ms > last_ms &&
-            entry->drilled_ms <= now_ms) {
-            last_ms = entry->drilled_ms;
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        if (strcmp(entry->target, job->config->name) == 0 && entry->tested_ms > last_ms &&
+            entry->tested_ms <= now_ms) {
+            last_ms = entry->tested_ms;
         }
     }
     return last_ms + options->config->drill_every_ms <= now_ms;
 }
 
-static bool is_due(const struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
-                   const Strongroom__OffsiteEntry *newest, enum sr_backup_rank rank)
+static bool is_due(const struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                   const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests *tests = job->tests;
     bool is_turn = is_ours(job, newest) ||
                    now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
-    return tests->options.config->drill && newest->drilled_ms == 0 &&
+    return tests->options.config->drill && newest->tested_ms == 0 &&
            sr_backup_can_decrypt(catalog, newest) && is_turn && now_ns(tests) >= job->not_before_ns &&
            has_rested(job, catalog);
 }
@@ -103,7 +103,7 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__Offsite
 /* Whether to look for results of other machines. The member that made the last backup does it
  * often. The others do it now and then, because that member may be gone. */
 static bool are_results_due(const struct restore_test_job *job,
-                            const Strongroom__OffsiteEntry *newest)
+                            const Strongroom__BackupEntry *newest)
 {
     uint64_t every_ns = GRACE_FACTOR * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
     return job->results_ns == 0 || now_ns(job->tests) - job->results_ns >= every_ns;
@@ -111,10 +111,10 @@ static bool are_results_due(const struct restore_test_job *job,
 
 /* ---- A round ---- */
 
-static void look_for_results(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog)
+static void look_for_results(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_restore_tests *tests = job->tests;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, job->config->name, false);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     enum sr_backup_rank rank = tests->options.env.rank(tests->options.env.arg);
     if (newest == NULL || rank == SR_RANK_NONE) {
         return;
@@ -133,7 +133,7 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
 {
     for (unsigned i = 0; i < tests->job_count && !atomic_load(&tests->stopping); i++) {
         struct sr_err err = {0};
-        Strongroom__OffsiteRecord *catalog = NULL;
+        Strongroom__BackupCatalog *catalog = NULL;
         if (sr_store_catalog_epoch(tests->options.store) == 0 ||
             sr_store_catalog(tests->options.store, &catalog, &err) != SR_OK) {
             return;
@@ -142,7 +142,7 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
             memcpy(tests->tester_keys[0], catalog->public_key.data, SR_SIGNING_BYTES);
             look_for_results(&tests->jobs[i], catalog);
         }
-        strongroom__offsite_record__free_unpacked(catalog, NULL);
+        strongroom__backup_catalog__free_unpacked(catalog, NULL);
     }
 }
 

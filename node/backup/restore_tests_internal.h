@@ -48,18 +48,18 @@ struct sr_restore_tests {
 
 /* restore_test_run.c: test @entry, the newest full backup of its target, and publish the result. If
  * the test could not run, @job says when to try again. */
-void restore_test_run(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
-                      const Strongroom__OffsiteEntry *entry);
+void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                      const Strongroom__BackupEntry *entry);
 
 /* restore_test_results.c: if the target has a result for @entry that is newer than what is known,
  * enter it into the catalogue. Returns whether it did. */
-bool restore_test_import(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog,
-                       const Strongroom__OffsiteEntry *entry);
+bool restore_test_import(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                       const Strongroom__BackupEntry *entry);
 /* Do this for all full backups of the target that may have a new result. */
-void restore_test_import_all(struct restore_test_job *job, const Strongroom__OffsiteRecord *catalog);
+void restore_test_import_all(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog);
 
 /* Propose @outcome until the cluster has decided. False: it was refused, or the outcome is not
  * known. */
-bool restore_test_publish(struct restore_test_job *job, const Strongroom__OffsiteProven *outcome);
+bool restore_test_publish(struct restore_test_job *job, const Strongroom__BackupRestoreTest *outcome);
 
 #endif

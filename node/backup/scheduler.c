@@ -78,21 +78,21 @@ static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job 
 /* Some target still needs everything after this revision. INT64_MAX: none needs anything, or we no
  * longer wait for it. */
 static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
-                            const Strongroom__OffsiteRecord *catalog)
+                            const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = &scheduler->context;
     uint64_t now_ms = context->env.wall_ms(context->env.arg);
     int64_t least_revision = INT64_MAX;
     for (unsigned i = 0; i < context->config->targets_count; i++) {
         const char *name = context->config->targets[i].name;
-        const Strongroom__OffsiteEntry *newest = sr_backup_newest(catalog, name, false);
-        const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
+        const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, name, false);
+        const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
         bool chained = chain != NULL && chain->last_sequence > 0;
         if (newest == NULL) {
             continue;
         }
         int64_t revision = chained ? chain->until_revision : newest->revision;
-        uint64_t ended_ms = chained ? chain->ended_ms : newest->ended_ms;
+        uint64_t ended_ms = chained ? chain->finished_ms : newest->finished_ms;
         uint64_t came_ms = sr_marks_time_after(context->marks, revision);
         uint64_t behind_since_ms = came_ms > ended_ms ? came_ms : ended_ms;
         bool behind = sr_store_revision(context->store) > revision;
@@ -107,7 +107,7 @@ static void keep(struct sr_backup_scheduler *scheduler)
 {
     const struct sr_backup_context *context = &scheduler->context;
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     sr_marks_note(context->marks, sr_store_revision(context->store),
                   context->env.wall_ms(context->env.arg));
     if (sr_store_catalog_epoch(context->store) == 0 ||
@@ -118,7 +118,7 @@ static void keep(struct sr_backup_scheduler *scheduler)
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         sr_backup_job_measure(&scheduler->jobs[i], catalog);
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 static void run_keeper(struct sr_backup_scheduler *scheduler)

@@ -17,22 +17,22 @@ bool job_acts_at(const struct sr_backup_job *job, unsigned level)
     return env->level(env->arg) >= level;
 }
 
-static int propose_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
+static int propose_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                          uint64_t prefix_id, uint64_t after, struct sr_err *err)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsitePlace request = STRONGROOM__OFFSITE_PLACE__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE;
-    change.place = &request;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupSetPrefix request = STRONGROOM__BACKUP_SET_PREFIX__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX;
+    change.set_prefix = &request;
     request.number = claim->number;
-    request.place = prefix_id;
+    request.prefix_id = prefix_id;
     request.after_sequence = after;
     enum sr_api_error error = job_propose(job, &change);
     return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
 /* Move the chain to a place of its own, under a random id that nobody else has. */
-static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteClaim *claim,
+static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
                      uint64_t foreign_id, struct sr_err *err)
 {
     uint64_t prefix_id = 0;
@@ -53,14 +53,14 @@ static int choose_new_prefix(const struct sr_backup_job *job, const Strongroom__
     return status;
 }
 
-int job_select_prefix(const struct sr_backup_job *job, const Strongroom__OffsiteRecord *catalog,
-               const Strongroom__OffsiteClaim *claim, struct sr_err *err)
+int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+               const Strongroom__BackupClaim *claim, struct sr_err *err)
 {
     const char *name = job->config->name;
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, name, job->kind);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, job->kind);
     uint64_t prefix_id = sr_backup_prefix_id(catalog, name, job->context->cluster_id);
     struct sr_prefix_contents found = {0};
-    if (chain == NULL || chain->last_sequence != 0 || chain->place != 0) {
+    if (chain == NULL || chain->last_sequence != 0 || chain->prefix_id != 0) {
         return SR_OK;
     }
     int status = sr_prefix_scan(job->target, prefix_id, job->kind, catalog, &found, err);

@@ -144,13 +144,13 @@ static void report(const struct round *round, struct sr_err problem)
 {
     const struct sr_key_keeper *keeper = round->keeper;
     const struct sr_backup_context *context = keeper->context;
-    Strongroom__ErasureRecord *now = sr_store_erasure(context->store);
+    Strongroom__ErasureState *now = sr_store_erasure(context->store);
     const Strongroom__ErasureTarget *known = sr_erasure_target(now, keeper->config->name);
     Strongroom__ErasureTarget target = *known;
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     if (problem.status == SR_OK && round->erasure_state->erasures >= known->destroyed) {
         target.destroyed = round->erasure_state->erasures;
-        target.settled = round->holders.on_members;
+        target.confirmed = round->holders.on_members;
     }
     if (known->key_epoch < now->hidden_epoch && keeper->there.point.epoch > known->key_epoch) {
         target.key_epoch = keeper->there.point.epoch;
@@ -166,15 +166,15 @@ static void report(const struct round *round, struct sr_err problem)
         *at = (char)(*at < ' ' || *at > '~' ? '?' : *at); /* it may quote the server */
     }
     target.name = keeper->config->name;
-    target.problem = problem.text;
+    target.error = problem.text;
     change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET;
     change.target = &target;
-    bool is_other = strcmp(target.problem, known->problem) != 0;
+    bool is_other = strcmp(target.error, known->error) != 0;
     if (is_other && problem.status != SR_OK) {
         sr_log(SR_LOG_WARN, "erasure", "keys cannot be destroyed at a target",
                "target=%s reason=\"%s\"", target.name, problem.text);
     }
-    if (is_other || target.destroyed > known->destroyed || target.settled > known->settled ||
+    if (is_other || target.destroyed > known->destroyed || target.confirmed > known->confirmed ||
         target.key_epoch > known->key_epoch) {
         (void)context->env.erasure(context->env.arg, &change); /* or the next round does */
     }
@@ -217,7 +217,7 @@ int sr_key_keeper_ensure(struct sr_key_keeper *keeper, bool thorough, struct sr_
         keeper->seen_epoch = status == SR_OK ? round.wanted.point.epoch : keeper->seen_epoch;
         keeper->serves_index = status == SR_OK ? round.wanted.index : 0;
         sr_free(round.list.names);
-        strongroom__offsite_record__free_unpacked(round.catalog, NULL);
+        strongroom__backup_catalog__free_unpacked(round.catalog, NULL);
         sr_backup_secret_free(round.secret);
         sr_erasure_free(round.erasure_state);
         if (!round.is_overtaken || round.is_last) {
@@ -237,12 +237,12 @@ bool sr_key_keeper_is_behind(const struct sr_key_keeper *keeper, uint64_t index)
 static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool *ret_has_failed)
 {
     struct sr_store *store = keeper->context->store;
-    Strongroom__ErasureRecord *erasure_state = sr_store_erasure(store);
+    Strongroom__ErasureState *erasure_state = sr_store_erasure(store);
     const Strongroom__ErasureTarget *target = sr_erasure_target(erasure_state, keeper->config->name);
     struct sr_key_holders holders = {0};
-    *ret_has_failed = target->problem[0] != 0;
+    *ret_has_failed = target->error[0] != 0;
     bool lacks_request = target->key_epoch < erasure_state->hidden_epoch;
-    if (target->settled < erasure_state->erasures || *ret_has_failed || lacks_request ||
+    if (target->confirmed < erasure_state->erasures || *ret_has_failed || lacks_request ||
         keeper->seen_epoch < erasure_state->key_epoch) {
         sr_erasure_holders(store, erasure_state, &holders);
     }
@@ -254,7 +254,7 @@ static bool is_awaited(const struct sr_key_keeper *keeper, bool *ret_alone, bool
     *ret_alone = holders.list[1].member == 0;
     bool is =
         is_holder && (target->destroyed < erasure_state->erasures ||
-                      target->settled < holders.on_members || *ret_has_failed || lacks_request ||
+                      target->confirmed < holders.on_members || *ret_has_failed || lacks_request ||
                       (keeper->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
     sr_erasure_free(erasure_state);
     return is;

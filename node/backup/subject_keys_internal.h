@@ -14,10 +14,10 @@ struct round {
     bool is_overtaken;
     bool is_last;
     bool is_held; /* the target has another history of this cluster: nothing is removed */
-    Strongroom__ErasureRecord *erasure_state;
+    Strongroom__ErasureState *erasure_state;
     struct sr_key_holders holders; /* before the target was listed */
     struct sr_backup_secret *secret;
-    Strongroom__OffsiteRecord *catalog;
+    Strongroom__BackupCatalog *catalog;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     struct sr_subject_keys_name wanted;
     struct sr_subject_keys_list list;

@@ -40,10 +40,10 @@ static bool has_reached(const struct round *round, uint64_t index, int64_t revis
 static int catch_up(const struct round *round, struct sr_err *err)
 {
     const struct sr_backup_env *env = &round->keeper->context->env;
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteRenew nobodys = STRONGROOM__OFFSITE_RENEW__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRenew nobodys = STRONGROOM__BACKUP_RENEW__INIT;
     nobodys.number = UINT64_MAX;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW;
     change.renew = &nobodys;
     return env->change(env->arg, &change) == SR_API_BACKUP_CLAIM_LOST
                ? SR_OK
@@ -183,7 +183,7 @@ void round_sweep(struct round *round, struct sr_err *problem)
 {
     struct sr_key_keeper *keeper = round->keeper;
     bool settles =
-        round->holders.on_members > sr_erasure_target(round->erasure_state, keeper->config->name)->settled;
+        round->holders.on_members > sr_erasure_target(round->erasure_state, keeper->config->name)->confirmed;
     remove_older(round, round->key_target, problem); /* even if versions cannot be listed */
     if (settles) {
         purge(round, round->key_target, problem);

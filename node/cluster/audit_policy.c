@@ -17,8 +17,8 @@ Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
 {
     Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
     policy.enabled = config->audit.enabled;
-    policy.reads = config->audit.reads;
-    policy.n_reads = config->audit.reads_count;
+    policy.read_prefixes = config->audit.reads;
+    policy.n_read_prefixes = config->audit.reads_count;
     policy.retention_ms = config->audit.retention_ms;
     return policy;
 }
@@ -26,7 +26,7 @@ Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
 /* The last entry that each target has. Later ones stay, or its backups would have a gap. */
 static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr_store *store)
 {
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     uint64_t until = UINT64_MAX;
     if (sr_store_catalog(store, &record, NULL) != SR_OK) {
         return 0;
@@ -39,22 +39,22 @@ static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr
             sr_backup_audit_until(record, name, config == NULL || config->changes_every_ms > 0);
         until = backed_up < until ? backed_up : until;
     }
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     return until;
 }
 
 static bool is_alone(struct sr_store *store)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     bool is = sr_store_membership(store, &record, NULL) == SR_OK && record->n_members == 1;
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return is;
 }
 
 void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct sr_store *store,
                           struct sr_proposer *proposer)
 {
-    Strongroom__V1__AuditRecord *record = sr_store_audit(store);
+    Strongroom__V1__AuditState *record = sr_store_audit(store);
     Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(config);
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
@@ -78,7 +78,7 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
                                     &err); /* a damaged store says so itself */
     }
     if (mark.size > 0) {
-        prune.mark = (ProtobufCBinaryData){mark.size, mark.data};
+        prune.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
         prune.member_id = self;
         change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE;
         change.prune = &prune;

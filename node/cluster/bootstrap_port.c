@@ -39,8 +39,8 @@ static void respond(void *arg, const char *address, const Strongroom__Hello *req
         response->incarnation = port->shared->incarnation;
         response->config_id = port->config->cluster.id;
     } else {
-        response->refusal_code = STRONGROOM__HELLO__REFUSAL__BUSY;
-        response->refusal = rejection;
+        response->rejection_code = STRONGROOM__HELLO__REJECTION__BUSY;
+        response->rejection = rejection;
     }
 }
 

@@ -42,7 +42,7 @@ static const struct sr_controller_env *env_of(const struct sr_controller *contro
     return &controller->options.env;
 }
 
-static const Strongroom__MemberRecord *find_member(const Strongroom__ClusterRecord *record,
+static const Strongroom__MemberInfo *find_member(const Strongroom__Membership *record,
                                                    uint64_t id)
 {
     for (size_t i = 0; i < record->n_members; i++) {
@@ -65,13 +65,13 @@ static unsigned level_of(const struct sr_controller *controller, uint64_t member
 /* Before there is a record, the hellos of the members say their levels. Afterwards the record does.
  * A place that nobody has taken yet does not count: its node will not be too old. */
 static unsigned lowest_level(const struct sr_controller *controller,
-                             const Strongroom__ClusterRecord *record)
+                             const Strongroom__Membership *record)
 {
-    const Strongroom__ClusterRecord *from =
+    const Strongroom__Membership *from =
         record->epoch > 0 ? record : controller->options.initial_members;
     unsigned lowest = controller->options.feature_level;
     for (size_t i = 0; i < from->n_members; i++) {
-        const Strongroom__MemberRecord *member = from->members[i];
+        const Strongroom__MemberInfo *member = from->members[i];
         unsigned level =
             record->epoch > 0 ? member->feature_level : level_of(controller, member->id);
         if ((record->epoch == 0 || level > 0) && level < lowest) {
@@ -109,11 +109,11 @@ static void propose_change(struct sr_controller *controller, uint64_t now_ms, co
 
 static void found_record(struct sr_controller *controller, uint64_t now_ms)
 {
-    const Strongroom__ClusterRecord *initial_members = controller->options.initial_members;
-    Strongroom__ClusterRecord init = STRONGROOM__CLUSTER_RECORD__INIT;
+    const Strongroom__Membership *initial_members = controller->options.initial_members;
+    Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    Strongroom__MemberRecord members[SR_MEMBERS_MAX];
-    Strongroom__MemberRecord *pointers[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo members[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     for (size_t i = 0; i < initial_members->n_members; i++) {
         members[i] = *initial_members->members[i];
         members[i].voter = true;
@@ -128,7 +128,7 @@ static void found_record(struct sr_controller *controller, uint64_t now_ms)
     propose_change(controller, now_ms, "cluster record founded", &change);
 }
 
-static bool is_published(const Strongroom__MemberRecord *own, const Strongroom__MemberRecord *as)
+static bool is_published(const Strongroom__MemberInfo *own, const Strongroom__MemberInfo *as)
 {
     bool same = strcmp(own->name, as->name) == 0 && strcmp(own->zone, as->zone) == 0 &&
                 own->feature_level == as->feature_level && as->token_hash.len == 0 &&
@@ -141,16 +141,16 @@ static bool is_published(const Strongroom__MemberRecord *own, const Strongroom__
 }
 
 static void publish_member(struct sr_controller *controller, uint64_t now_ms,
-                           const Strongroom__ClusterRecord *record)
+                           const Strongroom__Membership *record)
 {
-    const Strongroom__MemberRecord *configured =
+    const Strongroom__MemberInfo *configured =
         find_member(controller->options.initial_members, controller->options.self);
-    const Strongroom__MemberRecord *as = find_member(record, controller->options.self);
+    const Strongroom__MemberInfo *as = find_member(record, controller->options.self);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     if (configured == NULL || as == NULL) {
         return; /* not a member, or not yet as far as we know */
     }
-    Strongroom__MemberRecord own = *configured;
+    Strongroom__MemberInfo own = *configured;
     own.feature_level = controller->options.feature_level;
     own.token_hash = (ProtobufCBinaryData){0};
     own.incarnation = incarnation_of(controller, own.id);
@@ -162,7 +162,7 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
 }
 
 static void keep_record(struct sr_controller *controller, uint64_t now_ms, bool leads,
-                        const Strongroom__ClusterRecord *record)
+                        const Strongroom__Membership *record)
 {
     if (now_ms < controller->change_after_ms ||
         atomic_load(&controller->feature_level) < SR_FEATURE_LEVEL_CLUSTER) {
@@ -177,7 +177,7 @@ static void keep_record(struct sr_controller *controller, uint64_t now_ms, bool 
 
 /* ---- Space ---- */
 
-static bool has_alarm(const Strongroom__ClusterRecord *record, uint64_t member, uint32_t type)
+static bool has_alarm(const Strongroom__Membership *record, uint64_t member, uint32_t type)
 {
     for (size_t i = 0; i < record->n_alarms; i++) {
         if (record->alarms[i]->member_id == member && record->alarms[i]->alarm == type) {
@@ -190,10 +190,10 @@ static bool has_alarm(const Strongroom__ClusterRecord *record, uint64_t member, 
 /* The alarm NOSPACE of this node follows its disk. A change must last for two rounds before it goes
  * to the record. */
 static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms,
-                             const Strongroom__ClusterRecord *record)
+                             const Strongroom__Membership *record)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
     bool is_full = env_of(controller)->is_disk_full(env_of(controller)->arg);
     bool settled = is_full == controller->was_disk_full;
     controller->was_disk_full = is_full;
@@ -225,7 +225,7 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
 /* ---- Leadership ---- */
 
 /* A member with a doubtful state or a full disk should not lead. */
-static bool has_any_alarm(const Strongroom__ClusterRecord *record, uint64_t member)
+static bool has_any_alarm(const Strongroom__Membership *record, uint64_t member)
 {
     return has_alarm(record, member, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ||
            has_alarm(record, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
@@ -233,7 +233,7 @@ static bool has_any_alarm(const Strongroom__ClusterRecord *record, uint64_t memb
 
 /* The members of the record as the leader sees them. None, if nothing recent is known. */
 static size_t look_around(const struct sr_controller *controller,
-                          const Strongroom__ClusterRecord *record,
+                          const Strongroom__Membership *record,
                           struct sr_zone_member out[SR_MEMBERS_MAX])
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -244,7 +244,7 @@ static size_t look_around(const struct sr_controller *controller,
         return 0;
     }
     for (size_t i = 0; i < progress_count; i++) {
-        const Strongroom__MemberRecord *member = find_member(record, progress[i].id);
+        const Strongroom__MemberInfo *member = find_member(record, progress[i].id);
         if (member != NULL) {
             out[count++] =
                 (struct sr_zone_member){.id = member->id,
@@ -266,7 +266,7 @@ static void hand_over(struct sr_controller *controller, uint64_t to, const char 
 }
 
 static void prefer(struct sr_controller *controller, uint64_t now_ms, bool leads,
-                   const Strongroom__ClusterRecord *record)
+                   const Strongroom__Membership *record)
 {
     struct sr_zone_member members[SR_MEMBERS_MAX];
     size_t count = look_around(controller, record, members);
@@ -304,7 +304,7 @@ static void update_quarantine(struct sr_controller *controller)
 bool sr_controller_tick(struct sr_controller *controller)
 {
     const struct sr_controller_env *env = env_of(controller);
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err = {0};
     uint64_t now_ms = env->now_ms(env->arg);
     bool leads = env->leads(env->arg);
@@ -327,7 +327,7 @@ bool sr_controller_tick(struct sr_controller *controller)
                     atomic_load(&controller->feature_level));
     prefer(controller, now_ms, leads, record);
     bool has_record = record->epoch > 0;
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return has_record;
 }
 

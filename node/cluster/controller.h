@@ -39,7 +39,7 @@ struct sr_controller_env {
                        uint64_t *ret_age_ms);
     /* Propose and wait for the outcome. */
     enum sr_api_error (*change)(void *arg, const Strongroom__ClusterChange *change);
-    enum sr_api_error (*backup)(void *arg, const Strongroom__OffsiteChange *change);
+    enum sr_api_error (*backup)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*compact)(void *arg, int64_t revision);
     enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
     /* The cluster's feature level. Called at each round. */
@@ -58,7 +58,7 @@ struct sr_controller_options {
     uint64_t self;
     /* The members of the configuration file, sorted by id. Each has name, zone, address and client
      * URLs. Borrowed. */
-    const Strongroom__ClusterRecord *initial_members;
+    const Strongroom__Membership *initial_members;
     struct sr_store *store;
     unsigned feature_level; /* of this node */
     uint64_t incarnation;   /* of its data directory */

@@ -25,9 +25,9 @@ struct sr_controller_loop {
     struct sr_controller_loop_options options;
     _Atomic(const struct sr_config *) wanted; /* becomes options.config at the next round */
     struct sr_controller *controller;
-    Strongroom__ClusterRecord initial_members;
-    Strongroom__MemberRecord members[SR_MEMBERS_MAX];
-    Strongroom__MemberRecord *pointers[SR_MEMBERS_MAX];
+    Strongroom__Membership initial_members;
+    Strongroom__MemberInfo members[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     struct sr_eraser eraser;
     pthread_t thread;
     pthread_mutex_t mutex; /* guards stopping */
@@ -89,7 +89,7 @@ static enum sr_api_error change(void *arg, const Strongroom__ClusterChange *chan
                               CHANGE_TIMEOUT_MS);
 }
 
-static enum sr_api_error backup(void *arg, const Strongroom__OffsiteChange *change_wanted)
+static enum sr_api_error backup(void *arg, const Strongroom__BackupChange *change_wanted)
 {
     const struct sr_controller_loop *loop = arg;
     return sr_proposer_backup(loop->options.proposer, change_wanted, loop->options.config->name,
@@ -158,21 +158,21 @@ static void trim_log(const struct sr_controller_loop_options *options)
 
 static int compare_ids(const void *a, const void *b)
 {
-    uint64_t first = (*(Strongroom__MemberRecord *const *)a)->id;
-    uint64_t second = (*(Strongroom__MemberRecord *const *)b)->id;
+    uint64_t first = (*(Strongroom__MemberInfo *const *)a)->id;
+    uint64_t second = (*(Strongroom__MemberInfo *const *)b)->id;
     return first < second ? -1 : first > second;
 }
 
 static void describe_initial_members(struct sr_controller_loop *loop)
 {
     const struct sr_config *config = loop->options.config;
-    strongroom__cluster_record__init(&loop->initial_members);
+    strongroom__membership__init(&loop->initial_members);
     loop->initial_members.members = loop->pointers;
     loop->initial_members.n_members = config->cluster.members_count;
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
         const struct sr_config_member *from = &config->cluster.members[i];
-        Strongroom__MemberRecord *to = &loop->members[i];
-        strongroom__member_record__init(to);
+        Strongroom__MemberInfo *to = &loop->members[i];
+        strongroom__member_info__init(to);
         to->id = from->id;
         to->name = from->name;
         to->zone = from->zone;

@@ -35,7 +35,7 @@ static enum sr_api_error propose(const struct sr_controller_loop_options *node,
 }
 
 static void configure(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
-                      const Strongroom__ErasureRecord *record)
+                      const Strongroom__ErasureState *record)
 {
     const struct sr_config *config = node->config;
     Strongroom__ErasureConfigure wanted = STRONGROOM__ERASURE_CONFIGURE__INIT;
@@ -97,7 +97,7 @@ static const char *what_is_left(const struct sr_eraser *eraser,
 }
 
 static void confirm(struct sr_eraser *eraser, const struct sr_controller_loop_options *node,
-                    const Strongroom__ErasureRecord *record)
+                    const Strongroom__ErasureState *record)
 {
     Strongroom__ErasureMember member = *sr_erasure_member(record, node->self);
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
@@ -143,7 +143,7 @@ static bool knows_targets(const struct sr_config_backup *backup,
 
 /* One command for each, so that the audit log has the completion under the name of its subject. */
 static void complete(const struct sr_controller_loop_options *node,
-                     const Strongroom__ErasureRecord *record)
+                     const Strongroom__ErasureState *record)
 {
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     Strongroom__ErasureEntry unlisted = STRONGROOM__ERASURE_ENTRY__INIT;
@@ -167,7 +167,7 @@ static void complete(const struct sr_controller_loop_options *node,
 
 /* Start the grace periods that a restore has reset, and destroy the keys of those that expired. */
 static void expire(const struct sr_controller_loop_options *node,
-                   const Strongroom__ErasureRecord *record)
+                   const Strongroom__ErasureState *record)
 {
     static char reason[] = "the grace period has expired";
     struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
@@ -205,7 +205,7 @@ void sr_eraser_tick(struct sr_eraser *eraser, const struct sr_controller_loop_op
     if (info.leader == 0) {
         return;
     }
-    Strongroom__ErasureRecord *record = sr_store_erasure(node->store);
+    Strongroom__ErasureState *record = sr_store_erasure(node->store);
     if (record->epoch > 0 || level >= SR_FEATURE_LEVEL_AUDIT) {
         configure(eraser, node, record);
     }

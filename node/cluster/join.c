@@ -104,9 +104,9 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
                           (int)frame.envelope->message_case);
     }
     const Strongroom__JoinReply *reply = frame.envelope->join_reply;
-    if (reply->refusal[0] != '\0') {
-        return sr_err_set(err, reply->later ? SR_AGAIN : SR_REJECTED, "the member says: %.250s",
-                          reply->refusal);
+    if (reply->rejection[0] != '\0') {
+        return sr_err_set(err, reply->retryable ? SR_AGAIN : SR_REJECTED, "the member says: %.250s",
+                          reply->rejection);
     }
     size_t size = strongroom__join_reply__get_packed_size(reply);
     uint8_t *packed = sr_alloc(size);

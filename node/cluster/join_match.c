@@ -11,19 +11,19 @@
 #include "proto/member.h"
 #include "storage/state/cluster.h"
 
-static bool has_hash(const Strongroom__MemberRecord *slot, const uint8_t hash[SR_TOKEN_HASH_BYTES])
+static bool has_hash(const Strongroom__MemberInfo *slot, const uint8_t hash[SR_TOKEN_HASH_BYTES])
 {
     return slot->token_hash.len == SR_TOKEN_HASH_BYTES &&
            memcmp(slot->token_hash.data, hash, SR_TOKEN_HASH_BYTES) == 0;
 }
 
 /* Whether the asker has taken this place before. The answer to that was lost. */
-static bool is_own(const Strongroom__MemberRecord *slot, const struct sr_join_client *client)
+static bool is_own(const Strongroom__MemberInfo *slot, const struct sr_join_client *client)
 {
     return slot->feature_level > 0 && has_hash(slot, client->claim);
 }
 
-static bool fits_token(const Strongroom__MemberRecord *slot,
+static bool fits_token(const Strongroom__MemberInfo *slot,
                        const Strongroom__JoinRequest *request)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
@@ -33,11 +33,11 @@ static bool fits_token(const Strongroom__MemberRecord *slot,
 
 /* With a token: the place that it opens, or has opened before. Without: the place with that
  * address. */
-static size_t find_slot(const Strongroom__ClusterRecord *record,
+static size_t find_slot(const Strongroom__Membership *record,
                          const Strongroom__JoinRequest *request, const struct sr_join_client *client)
 {
     for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberRecord *slot = record->members[i];
+        const Strongroom__MemberInfo *slot = record->members[i];
         bool fits = request->token.len > 0
                         ? fits_token(slot, request) || is_own(slot, client)
                         : strcmp(slot->peer_address, request->peer_address) == 0;
@@ -48,7 +48,7 @@ static size_t find_slot(const Strongroom__ClusterRecord *record,
     return record->n_members;
 }
 
-static int check_slot(const Strongroom__MemberRecord *slot,
+static int check_slot(const Strongroom__MemberInfo *slot,
                        const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                        struct sr_err *err)
 {
@@ -74,7 +74,7 @@ static int check_slot(const Strongroom__MemberRecord *slot,
     return SR_OK;
 }
 
-size_t sr_join_match(const Strongroom__ClusterRecord *record,
+size_t sr_join_match(const Strongroom__Membership *record,
                      const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                      struct sr_err *err)
 {

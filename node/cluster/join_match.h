@@ -20,7 +20,7 @@ struct sr_join_client {
 /* The index in @record of the place for @request. If there is none, it returns n_members, and @err
  * says why. A place that @client has taken before still counts as its own, until its node has
  * published. */
-size_t sr_join_match(const Strongroom__ClusterRecord *record,
+size_t sr_join_match(const Strongroom__Membership *record,
                      const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                      struct sr_err *err);
 

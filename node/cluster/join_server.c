@@ -82,9 +82,9 @@ static void give_back(struct sr_join_server *server, struct claimer *claimer)
 
 /* NULL: it is too large. */
 static struct sr_proposal *make_claim(struct claimer *claimer, uint64_t epoch,
-                                      const Strongroom__MemberRecord *own)
+                                      const Strongroom__MemberInfo *own)
 {
-    Strongroom__MemberRecord claim = *own;
+    Strongroom__MemberInfo claim = *own;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.expected_epoch = epoch;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM;
@@ -124,7 +124,7 @@ static bool take_result(struct claimer *claimer, enum sr_api_error *ret)
 }
 
 static enum sr_api_error claim(const struct request *request, uint64_t epoch,
-                               const Strongroom__MemberRecord *own)
+                               const Strongroom__MemberInfo *own)
 {
     enum sr_api_error error = SR_API_TIMED_OUT;
     struct claimer *claimer = request->claimer;
@@ -162,8 +162,8 @@ static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     char text[SR_ERR_TEXT_MAX];
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
     snprintf(text, sizeof(text), "%s", reason);
-    reply.refusal = text;
-    reply.later = later;
+    reply.rejection = text;
+    reply.retryable = later;
     if (sr_log_rate_allows(&server->rejections, &left_out)) {
         sr_log(SR_LOG_WARN, "join", later ? "not now" : "refused",
                "name=%.64s address=%s reason=\"%s\" not_logged=%u", name, sr_bulk_address(bulk),
@@ -175,7 +175,7 @@ static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, 
 static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, uint64_t member)
 {
     struct sr_err err = {0};
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
     if (sr_store_membership(server->store, &record, &err) == SR_OK) {
         for (size_t i = 0; i < record->n_members; i++) {
@@ -183,7 +183,7 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
         }
         reply.cluster_id = server->cluster_id;
         reply.member_id = member;
-        reply.record = record;
+        reply.membership = record;
         if (send_reply(bulk, &reply, &err) == SR_OK) {
             sr_log(SR_LOG_INFO, "join", "let in", "member=%016" PRIx64 " address=%s", member,
                    sr_bulk_address(bulk));
@@ -193,14 +193,14 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
         sr_log(SR_LOG_WARN, "join", "not told its identity", "member=%016" PRIx64 " reason=\"%s\"",
                member, err.text);
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
-                                     const Strongroom__MemberRecord *slot)
+                                     const Strongroom__MemberInfo *slot)
 {
     const Strongroom__JoinRequest *message = request->message;
-    Strongroom__MemberRecord own = STRONGROOM__MEMBER_RECORD__INIT;
+    Strongroom__MemberInfo own = STRONGROOM__MEMBER_INFO__INIT;
     own.id = slot->id;
     own.name = message->name;
     own.zone = message->zone;
@@ -223,7 +223,7 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
 static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
 {
     struct sr_err err = {0};
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     const char *name = request->message->name;
     if (sr_store_membership(request->server->store, &record, &err) != SR_OK) {
         reject_request(request->server, request->bulk, name, true, err.text);
@@ -240,7 +240,7 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
         *ret_member = record->members[at]->id;
         error = claim_slot(request, record->epoch, record->members[at]);
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return error;
 }
 

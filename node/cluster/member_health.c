@@ -14,7 +14,7 @@ static const struct sr_member_progress *find_progress(const struct sr_member_pro
     return NULL;
 }
 
-static bool is_quarantined(const Strongroom__ClusterRecord *record, uint64_t member)
+static bool is_quarantined(const Strongroom__Membership *record, uint64_t member)
 {
     for (size_t i = 0; i < record->n_alarms; i++) {
         if (record->alarms[i]->member_id == member &&
@@ -25,12 +25,12 @@ static bool is_quarantined(const Strongroom__ClusterRecord *record, uint64_t mem
     return false;
 }
 
-void sr_member_health(const Strongroom__ClusterRecord *record,
+void sr_member_health(const Strongroom__Membership *record,
                       const struct sr_member_progress *progress, size_t count,
                       struct sr_zone_member *out)
 {
     for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberRecord *member = record->members[i];
+        const Strongroom__MemberInfo *member = record->members[i];
         const struct sr_member_progress *one = find_progress(progress, count, member->id);
         out[i] = (struct sr_zone_member){.id = member->id,
                                          .name = member->name,

@@ -6,7 +6,7 @@
 
 #include "proto/rpc.pb-c.h"
 
-static const char *zone_of(const Strongroom__ClusterRecord *record, uint64_t id)
+static const char *zone_of(const Strongroom__Membership *record, uint64_t id)
 {
     for (size_t i = 0; i < record->n_members; i++) {
         if (record->members[i]->id == id) {
@@ -16,7 +16,7 @@ static const char *zone_of(const Strongroom__ClusterRecord *record, uint64_t id)
     return ""; /* on its way out */
 }
 
-static void count_voters(const Strongroom__ClusterRecord *record,
+static void count_voters(const Strongroom__Membership *record,
                          const struct sr_member_progress *progress, size_t count,
                          struct sr_cluster_overview *ret)
 {
@@ -37,7 +37,7 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
                          const struct sr_member_progress *progress, size_t progress_count,
                          uint64_t age_ms, struct sr_cluster_overview *ret)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err = {0};
     *ret = (struct sr_cluster_overview){.zones_survivable = -1,
                                         .feature_level = sr_controller_feature_level(controller)};
@@ -56,5 +56,5 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
     if (record->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {
         count_voters(record, progress, progress_count, ret);
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }

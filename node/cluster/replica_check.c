@@ -22,7 +22,7 @@
 static void quarantine(const struct sr_controller_options *options, uint64_t member, uint64_t index)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
     alarm.member_id = member;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
     alarm.index = index;
@@ -39,7 +39,7 @@ static void quarantine(const struct sr_controller_options *options, uint64_t mem
 
 static void compare_replicas(struct sr_replica_check *check,
                              const struct sr_controller_options *options, uint64_t now_ms,
-                             const Strongroom__ClusterRecord *record)
+                             const Strongroom__Membership *record)
 {
     struct sr_replica_report reports[SR_MEMBERS_MAX];
     uint64_t members[SR_MEMBERS_MAX];
@@ -81,7 +81,7 @@ static void propose_check(struct sr_replica_check *check,
                           const struct sr_controller_options *options, uint64_t now_ms)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    Strongroom__Check message = STRONGROOM__CHECK__INIT;
+    Strongroom__ConsistencyCheck message = STRONGROOM__CONSISTENCY_CHECK__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
     change.check = &message;
     check->checked_at_ms = now_ms;
@@ -95,7 +95,7 @@ static void propose_check(struct sr_replica_check *check,
 
 void sr_replica_check_tick(struct sr_replica_check *check,
                            const struct sr_controller_options *options, uint64_t now_ms, bool leads,
-                           const Strongroom__ClusterRecord *record)
+                           const Strongroom__Membership *record)
 {
     sr_check(record->epoch > 0);
     struct sr_store_check ours;

@@ -26,6 +26,6 @@ struct sr_replica_check {
  * record. */
 void sr_replica_check_tick(struct sr_replica_check *check,
                            const struct sr_controller_options *options, uint64_t now_ms, bool leads,
-                           const Strongroom__ClusterRecord *record);
+                           const Strongroom__Membership *record);
 
 #endif

@@ -6,13 +6,13 @@
 
 #include "storage/state/cluster_change.h"
 
-const Strongroom__MemberRecord *sr_restart_lock_holder(const Strongroom__ClusterRecord *record,
+const Strongroom__MemberInfo *sr_restart_lock_holder(const Strongroom__Membership *record,
                                                        uint64_t self)
 {
     return record->restarting == self ? NULL : sr_cluster_member(record, record->restarting);
 }
 
-void sr_restart_lock_health(const Strongroom__ClusterRecord *record,
+void sr_restart_lock_health(const Strongroom__Membership *record,
                             const struct sr_member_progress *progress, size_t count,
                             uint64_t target, struct sr_zone_member *out)
 {
@@ -24,7 +24,7 @@ void sr_restart_lock_health(const Strongroom__ClusterRecord *record,
     }
 }
 
-bool sr_removal_is_pending(const Strongroom__ClusterRecord *record,
+bool sr_removal_is_pending(const Strongroom__Membership *record,
                            const struct sr_member_progress *progress, size_t count)
 {
     for (size_t i = 0; i < count; i++) {

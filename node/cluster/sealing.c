@@ -21,7 +21,7 @@
 /* Propose @change, whose @slot gets @secret. */
 static enum sr_api_error propose_secret(const struct sr_controller_env *env,
                                         const struct sr_backup_secret *secret,
-                                        const Strongroom__OffsiteChange *change,
+                                        const Strongroom__BackupChange *change,
                                         ProtobufCBinaryData *slot)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
@@ -45,11 +45,11 @@ static void log_result(enum sr_api_error error, const char *success_text, const 
 /* Create the catalogue with a first secret. If two members do, the first one counts. */
 static void create_catalog(const struct sr_controller_env *env)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteInit init = STRONGROOM__OFFSITE_INIT__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupInit init = STRONGROOM__BACKUP_INIT__INIT;
     struct sr_backup_secret *secret = NULL;
     enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_INIT;
     change.init = &init;
     if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
         error = propose_secret(env, secret, &change, &init.secret);
@@ -63,7 +63,7 @@ static void create_catalog(const struct sr_controller_env *env)
 /* Whether libraft's configuration is without all removed members. Until then they still get entries
  * of the log, and would see a new secret. */
 static bool are_removals_committed(const struct sr_controller_env *env,
-                             const Strongroom__ClusterRecord *record)
+                             const Strongroom__Membership *record)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     uint64_t age_ms = 0;
@@ -77,26 +77,26 @@ static bool are_removals_committed(const struct sr_controller_env *env,
 }
 
 /* The id that was removed last, if the secret is older than that removal; 0: the secret is good. */
-static uint64_t removal_needing_rotation(struct sr_store *store, const Strongroom__ClusterRecord *record)
+static uint64_t removal_needing_rotation(struct sr_store *store, const Strongroom__Membership *record)
 {
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     uint64_t last = record->n_removed == 0 ? 0 : record->removed[record->n_removed - 1];
     if (last == 0 || sr_store_catalog(store, &catalog, NULL) != SR_OK) {
         return 0;
     }
-    uint64_t wanted = catalog->resealed_for == last ? 0 : last;
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    uint64_t wanted = catalog->rotated_for == last ? 0 : last;
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return wanted;
 }
 
 static enum sr_api_error propose_rotation(const struct sr_controller_options *options, uint64_t removed)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteReseal wanted = STRONGROOM__OFFSITE_RESEAL__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRotateSecret wanted = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     struct sr_backup_secret *secret = NULL;
     enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL;
-    change.reseal = &wanted;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
+    change.rotate_secret = &wanted;
     wanted.removed = removed;
     if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
         error = propose_secret(&options->env, secret, &change, &wanted.secret);
@@ -108,7 +108,7 @@ static enum sr_api_error propose_rotation(const struct sr_controller_options *op
 /* Log the new fingerprint: people may have the old one on paper. */
 static void log_rotation(struct sr_store *store)
 {
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     if (sr_store_catalog(store, &catalog, NULL) == SR_OK &&
         catalog->public_key.len == SR_SIGNING_BYTES) {
@@ -116,7 +116,7 @@ static void log_rotation(struct sr_store *store)
         sr_log(SR_LOG_WARN, "steward", "rotated the backup secret; record the new fingerprint",
                "fingerprint=%s", fingerprint);
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 static void rotate_secret(const struct sr_controller_options *options, uint64_t removed)
@@ -132,7 +132,7 @@ static void rotate_secret(const struct sr_controller_options *options, uint64_t 
 /* ---- Both ---- */
 
 void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_controller_options *options,
-                     bool leads, unsigned level, const Strongroom__ClusterRecord *record)
+                     bool leads, unsigned level, const Strongroom__Membership *record)
 {
     const struct sr_controller_env *env = &options->env;
     uint64_t now_ms = env->now_ms(env->arg);

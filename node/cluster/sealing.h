@@ -19,6 +19,6 @@ struct sr_backup_secret_task {
 /* One round. It may block for as long as env.offsite does. @level is the cluster's
  * feature level. */
 void sr_backup_secret_tick(struct sr_backup_secret_task *state, const struct sr_controller_options *options,
-                     bool leads, unsigned level, const Strongroom__ClusterRecord *record);
+                     bool leads, unsigned level, const Strongroom__Membership *record);
 
 #endif

@@ -35,7 +35,7 @@ static void on_frame(void *arg, uint64_t member, const struct sr_frame *frame)
 {
     struct sr_consensus *consensus = arg;
     if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_MEMBERS) {
-        sr_consensus_membership_received(consensus, member, frame->envelope->members->record);
+        sr_consensus_membership_received(consensus, member, frame->envelope->members->membership);
     } else if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT) {
         sr_consensus_hashes_received(consensus, member, frame->envelope->hash_report);
     } else {

@@ -44,7 +44,7 @@ static void propose_entry(struct sr_consensus *consensus, uint64_t now_ms)
     }
     forgetting->entry_after_ms =
         now_ms + (now_ms - forgetting->since_ms < LAG_TIMEOUT_MS ? ENTRY_PAUSE_MS : LAG_TIMEOUT_MS);
-    Strongroom__Check check = STRONGROOM__CHECK__INIT;
+    Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
     change.check = &check;

@@ -34,7 +34,7 @@ bool sr_consensus_links_has(const struct sr_consensus_record *record, uint64_t i
 }
 
 void sr_consensus_links_move(struct sr_consensus_record *record,
-                             const Strongroom__MemberRecord *member, uint64_t from)
+                             const Strongroom__MemberInfo *member, uint64_t from)
 {
     for (size_t i = 0; i < record->link_count; i++) {
         struct sr_consensus_link *link = &record->links[i];
@@ -49,7 +49,7 @@ void sr_consensus_links_move(struct sr_consensus_record *record,
 }
 
 struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_record *to,
-                                                        const Strongroom__MemberRecord *member)
+                                                        const Strongroom__MemberInfo *member)
 {
     sr_consensus_links_add(to, member->id, member->name, member->peer_address);
     struct sr_consensus_link *link = &to->links[to->link_count - 1];
@@ -58,8 +58,8 @@ struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_reco
 }
 
 /* Whether another member has its address now. Then @member cannot be there any more. */
-static bool is_displaced(const Strongroom__ClusterRecord *record,
-                         const Strongroom__MemberRecord *member)
+static bool is_displaced(const Strongroom__Membership *record,
+                         const Strongroom__MemberInfo *member)
 {
     for (size_t i = 0; i < record->n_members; i++) {
         if (strcmp(record->members[i]->peer_address, member->peer_address) == 0) {
@@ -70,10 +70,10 @@ static bool is_displaced(const Strongroom__ClusterRecord *record,
 }
 
 void sr_consensus_links_add_leaving(struct sr_consensus_record *to,
-                                    const Strongroom__ClusterRecord *from, bool is_learned)
+                                    const Strongroom__Membership *from, bool is_learned)
 {
     for (size_t i = from->n_leaving; i > 0 && to->link_count < SR_PEERS_MAX; i--) {
-        const Strongroom__MemberRecord *member = from->leaving[i - 1];
+        const Strongroom__MemberInfo *member = from->leaving[i - 1];
         if (!sr_consensus_links_has(to, member->id) && !is_displaced(from, member) &&
             (!is_learned || sr_is_member(member, false))) {
             struct sr_consensus_link *link = sr_consensus_links_add_member(to, member);

@@ -117,15 +117,15 @@ bool sr_consensus_links_has(const struct sr_consensus_record *record, uint64_t i
 void sr_consensus_links_add(struct sr_consensus_record *to, uint64_t id, const char *name,
                             const char *address);
 struct sr_consensus_link *sr_consensus_links_add_member(struct sr_consensus_record *to,
-                                                        const Strongroom__MemberRecord *member);
+                                                        const Strongroom__MemberInfo *member);
 /* Add the members that leave by @from, as far as there is room. @is_learned: @from is not our own
  * record, but another member's. */
 void sr_consensus_links_add_leaving(struct sr_consensus_record *to,
-                                    const Strongroom__ClusterRecord *from, bool is_learned);
+                                    const Strongroom__Membership *from, bool is_learned);
 /* The member @from says where @member is. This counts only if @from is @member itself, or if, as
  * far as we know, nobody has taken that place yet. */
 void sr_consensus_links_move(struct sr_consensus_record *record,
-                             const Strongroom__MemberRecord *member, uint64_t from);
+                             const Strongroom__MemberInfo *member, uint64_t from);
 
 /* record.c, on the loop or before it runs: follow the record that the state has applied. */
 void sr_consensus_record_init(struct sr_consensus *consensus,
@@ -135,7 +135,7 @@ void sr_consensus_record_sync(struct sr_consensus *consensus);
 void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member);
 /* @member has told us its cluster record, @from. */
 void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
-                               const Strongroom__ClusterRecord *from);
+                               const Strongroom__Membership *from);
 /* @member says that we were removed (@denies_us), or accepts our links. */
 void sr_consensus_record_denied(struct sr_consensus *consensus, uint64_t member, bool denies_us);
 void sr_consensus_record_close(struct sr_consensus *consensus);
@@ -143,7 +143,7 @@ void sr_consensus_record_close(struct sr_consensus *consensus);
 void sr_consensus_record_complete(struct sr_consensus *consensus);
 /* Our own log names @member. Link to it while it is in libraft's configuration. */
 void sr_consensus_record_learn(struct sr_consensus *consensus,
-                               const Strongroom__MemberRecord *member);
+                               const Strongroom__MemberInfo *member);
 
 /* unapplied.c: call sr_consensus_record_learn for each member in the log beyond the state. */
 void sr_consensus_unapplied_read(struct sr_consensus *consensus);

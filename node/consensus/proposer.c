@@ -158,15 +158,15 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
 }
 
 enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
-                                      const Strongroom__OffsiteChange *change, const char *actor,
+                                      const Strongroom__BackupChange *change, const char *actor,
                                       unsigned timeout_ms)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     if (atomic_load(&proposer->level) < SR_FEATURE_LEVEL_BACKUP) {
         return SR_API_BACKUP_LEVEL;
     }
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_OFFSITE;
-    command.offsite = lend(change);
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command.backup = lend(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -218,7 +218,7 @@ enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *op
                                     const char *detail, const char *actor, unsigned timeout_ms)
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
-    Strongroom__V1__AuditNote note = STRONGROOM__V1__AUDIT_NOTE__INIT;
+    Strongroom__V1__AuditEvent note = STRONGROOM__V1__AUDIT_EVENT__INIT;
     unsigned level = atomic_load(&proposer->level);
     if (level < SR_FEATURE_LEVEL_AUDIT) {
         return level == 0 ? SR_API_CLUSTER_UNKNOWN : SR_API_NONE;
@@ -226,8 +226,8 @@ enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *op
     note.operation = lend(operation);
     note.outcome = lend("ok");
     note.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, lend(detail)};
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE;
-    change.note = &note;
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
+    change.event = &note;
     return sr_proposer_audit_change(proposer, &change, actor, timeout_ms);
 }
 

@@ -49,7 +49,7 @@ static bool is_configured(struct sr_consensus *consensus, uint64_t id)
 /* Whether a member may have a vote. A node that has taken its place, but has not published yet, may
  * still lose everything and ask for its identity again. It must not have a vote that it could
  * forget. */
-static bool may_vote(const Strongroom__MemberRecord *member)
+static bool may_vote(const Strongroom__MemberInfo *member)
 {
     return member->voter && member->token_hash.len == 0;
 }
@@ -66,7 +66,7 @@ static void update_core_learned(struct sr_consensus *consensus)
     sr_core_set_learned(consensus->core, learned, count);
 }
 
-static void update_core(struct sr_consensus *consensus, const Strongroom__ClusterRecord *from)
+static void update_core(struct sr_consensus *consensus, const Strongroom__Membership *from)
 {
     struct sr_core_member members[SR_MEMBERS_MAX];
     size_t count = 0;
@@ -120,7 +120,7 @@ static void update_peers(struct sr_consensus *consensus)
 }
 
 /* Link to the members of the record, and keep older links that are still needed. */
-static void relink(struct sr_consensus *consensus, const Strongroom__ClusterRecord *from)
+static void relink(struct sr_consensus *consensus, const Strongroom__Membership *from)
 {
     struct sr_consensus_record *record = &consensus->record;
     struct sr_consensus_record old = *record;
@@ -175,7 +175,7 @@ static void release_links(struct sr_consensus *consensus)
 }
 
 void sr_consensus_record_learn(struct sr_consensus *consensus,
-                               const Strongroom__MemberRecord *member)
+                               const Strongroom__MemberInfo *member)
 {
     struct sr_consensus_record *record = &consensus->record;
     if (!sr_consensus_links_has(record, member->id) && record->link_count < SR_PEERS_MAX) {
@@ -227,19 +227,19 @@ void sr_consensus_record_close(struct sr_consensus *consensus)
 
 void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err;
     if (consensus->record.epoch == 0 || consensus->peers == NULL ||
         sr_store_membership(consensus->options.store, &record, &err) != SR_OK) {
         return;
     }
     Strongroom__Members message = STRONGROOM__MEMBERS__INIT;
-    message.record = record;
+    message.membership = record;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_MEMBERS;
     envelope.members = &message;
     sr_peers_send(consensus->peers, member, &envelope, NULL, 0);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static void broadcast(struct sr_consensus *consensus)
@@ -255,7 +255,7 @@ static void broadcast(struct sr_consensus *consensus)
 /* Link to a member that is only in a newer record than ours. We may lack the latest entries, and
  * the leader may be a member that we do not know yet. */
 static bool apply_hint(struct sr_consensus_record *record, uint64_t from,
-                    const Strongroom__MemberRecord *member)
+                    const Strongroom__MemberInfo *member)
 {
     if (!sr_is_member(member, false) || is_removed(record, member->id)) {
         return false;
@@ -273,7 +273,7 @@ static bool apply_hint(struct sr_consensus_record *record, uint64_t from,
 }
 
 void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t member,
-                               const Strongroom__ClusterRecord *from)
+                               const Strongroom__Membership *from)
 {
     struct sr_consensus_record *record = &consensus->record;
     bool has_new_members = false;
@@ -334,14 +334,14 @@ void sr_consensus_record_sync(struct sr_consensus *consensus)
 {
     struct sr_err err = {0};
     if (sr_store_membership_epoch(consensus->options.store) != consensus->record.epoch) {
-        Strongroom__ClusterRecord *record = NULL;
+        Strongroom__Membership *record = NULL;
         if (sr_store_membership(consensus->options.store, &record, &err) != SR_OK) {
             sr_consensus_fail(consensus, &err);
             return;
         }
         relink(consensus, record);
         broadcast(consensus);
-        strongroom__cluster_record__free_unpacked(record, NULL);
+        strongroom__membership__free_unpacked(record, NULL);
     }
     if (consensus->record.leaving_count > 0 ||
         consensus->record.gone_count < consensus->record.removed_count) {

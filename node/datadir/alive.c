@@ -94,7 +94,7 @@ static size_t probe_address(struct probed *probed, const char *address, void (*r
 static size_t probe_members(struct probed *probed, const struct sr_survivor *survivor,
                          void (*report)(const char *text))
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     size_t signs = 0;
     if (sr_store_membership(survivor->store, &record, NULL) != SR_OK) {
         return 0;
@@ -102,7 +102,7 @@ static size_t probe_members(struct probed *probed, const struct sr_survivor *sur
     for (size_t i = 0; i < record->n_members; i++) {
         signs += probe_address(probed, record->members[i]->peer_address, report);
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return signs;
 }
 

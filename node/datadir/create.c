@@ -28,10 +28,10 @@ static uint64_t draw_id(void)
 
 /* ---- Who it is ---- */
 
-static void describe_self(const struct sr_create *create, Strongroom__MemberRecord *ret)
+static void describe_self(const struct sr_create *create, Strongroom__MemberInfo *ret)
 {
     const struct sr_config_member *own = sr_config_self(create->config);
-    strongroom__member_record__init(ret);
+    strongroom__member_info__init(ret);
     ret->id = create->member_id;
     ret->name = own->name;
     ret->zone = own->zone;
@@ -43,13 +43,13 @@ static void describe_self(const struct sr_create *create, Strongroom__MemberReco
 }
 
 /* Write DIR/joined, and keep the record for the state. Removed ids stay removed. */
-static int write_identity(struct sr_create *create, const Strongroom__ClusterRecord *before,
+static int write_identity(struct sr_create *create, const Strongroom__Membership *before,
                           struct sr_err *err)
 {
     Strongroom__JoinReply joined = STRONGROOM__JOIN_REPLY__INIT;
-    Strongroom__ClusterRecord record = STRONGROOM__CLUSTER_RECORD__INIT;
-    Strongroom__MemberRecord self;
-    Strongroom__MemberRecord *members[] = {&self};
+    Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
+    Strongroom__MemberInfo self;
+    Strongroom__MemberInfo *members[] = {&self};
     describe_self(create, &self);
     record.epoch = 1;
     record.members = members;
@@ -61,10 +61,10 @@ static int write_identity(struct sr_create *create, const Strongroom__ClusterRec
     }
     joined.cluster_id = create->cluster_id;
     joined.member_id = create->member_id;
-    joined.record = &record;
+    joined.membership = &record;
     if (before != NULL && before->epoch > 0) {
-        size_t size = strongroom__cluster_record__get_packed_size(&record);
-        strongroom__cluster_record__pack(&record, sr_buf_extend(&create->record, size));
+        size_t size = strongroom__membership__get_packed_size(&record);
+        strongroom__membership__pack(&record, sr_buf_extend(&create->record, size));
     }
     int status = sr_joined_write(create->path, &joined, err);
     return status == SR_OK ? sr_joined_take(create->config, &joined, err) : status;
@@ -99,7 +99,7 @@ static struct sr_audit_origin origin_of(const struct sr_config *config)
 }
 
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_destination *dest, const Strongroom__ClusterRecord *before,
+                    const struct sr_destination *dest, const Strongroom__Membership *before,
                     struct sr_err *err)
 {
     *create = (struct sr_create){.config = config,

@@ -38,7 +38,7 @@ struct sr_create {
  * it is not known. The ids and members of @config are replaced. @dest must outlive @create. Close
  * @create in any case, also after an error. */
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_destination *dest, const Strongroom__ClusterRecord *before,
+                    const struct sr_destination *dest, const Strongroom__Membership *before,
                     struct sr_err *err);
 /* The options for the writer of the state. */
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);

@@ -48,7 +48,7 @@ static int make_state(const struct sr_create *create, const struct sr_survivor *
 int sr_recover_make(struct sr_config *config, struct sr_survivor *survivor,
                     const struct sr_destination *dest, struct sr_recovered *ret, struct sr_err *err)
 {
-    Strongroom__ClusterRecord *before = NULL;
+    Strongroom__Membership *before = NULL;
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_store_point point = {0};
     int status = sr_store_membership(survivor->store, &before, err);
@@ -67,7 +67,7 @@ int sr_recover_make(struct sr_config *config, struct sr_survivor *survivor,
                                  .revision = point.revision};
     sr_create_close(&create);
     if (before != NULL) {
-        strongroom__cluster_record__free_unpacked(before, NULL);
+        strongroom__membership__free_unpacked(before, NULL);
     }
     return status;
 }

@@ -23,11 +23,11 @@
 #define HASH_BYTES     ((size_t)32)
 #define FILE_BYTES_MAX ((size_t)256 * 1024)
 
-static const Strongroom__MemberRecord *find_member(const Strongroom__JoinReply *joined, uint64_t id)
+static const Strongroom__MemberInfo *find_member(const Strongroom__JoinReply *joined, uint64_t id)
 {
-    for (size_t i = 0; i < joined->record->n_members; i++) {
-        if (joined->record->members[i]->id == id) {
-            return joined->record->members[i];
+    for (size_t i = 0; i < joined->membership->n_members; i++) {
+        if (joined->membership->members[i]->id == id) {
+            return joined->membership->members[i];
         }
     }
     return NULL;
@@ -36,12 +36,12 @@ static const Strongroom__MemberRecord *find_member(const Strongroom__JoinReply *
 int sr_joined_check(const Strongroom__JoinReply *joined, struct sr_err *err)
 {
     if (joined == NULL || joined->cluster_id == 0 || joined->member_id == 0 ||
-        joined->record == NULL || joined->record->n_members > SR_MEMBERS_MAX ||
+        joined->membership == NULL || joined->membership->n_members > SR_MEMBERS_MAX ||
         find_member(joined, joined->member_id) == NULL) {
         return sr_err_set(err, SR_INVALID, "an answer without an identity");
     }
-    for (size_t i = 0; i < joined->record->n_members; i++) {
-        const Strongroom__MemberRecord *member = joined->record->members[i];
+    for (size_t i = 0; i < joined->membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = joined->membership->members[i];
         if (!sr_is_member(member, member->id != joined->member_id)) {
             return sr_err_set(err, SR_INVALID,
                               "an answer in which the member %016" PRIx64 " is malformed",
@@ -133,7 +133,7 @@ int sr_joined_write(const char *dir, const Strongroom__JoinReply *joined, struct
 
 /* ---- Into the configuration ---- */
 
-static void copy_member(struct sr_config_member *to, const Strongroom__MemberRecord *from)
+static void copy_member(struct sr_config_member *to, const Strongroom__MemberInfo *from)
 {
     to->id = from->id;
     to->name = sr_strdup(from->name);
@@ -156,11 +156,11 @@ int sr_joined_take(struct sr_config *config, const Strongroom__JoinReply *joined
                           config->data_dir, find_member(joined, joined->member_id)->name,
                           config->name);
     }
-    size_t count = joined->record->n_members;
+    size_t count = joined->membership->n_members;
     struct sr_config_member *members = sr_calloc(count, sizeof(*members));
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        const Strongroom__MemberRecord *from = joined->record->members[i];
+        const Strongroom__MemberInfo *from = joined->membership->members[i];
         bool is_vacant = *from->name == 0; /* nobody has taken this place yet */
         if (from->id != joined->member_id && !is_vacant) {
             copy_member(&members[++kept], from);

@@ -7,7 +7,7 @@
 #include "node/keys/internal.h"
 #include "storage/state/backups.h"
 
-static int propose(struct sr_rotation *rotation, const Strongroom__OffsiteChange *change,
+static int propose(struct sr_rotation *rotation, const Strongroom__BackupChange *change,
                    const char *actor, struct sr_err *err)
 {
     return sr_rotation_outcome(
@@ -16,36 +16,36 @@ static int propose(struct sr_rotation *rotation, const Strongroom__OffsiteChange
 
 int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *err)
 {
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     int status = sr_store_catalog(rotation->options.store, &catalog, err);
-    if (status == SR_OK && catalog->epoch > 0 && catalog->secret_ms == 0) {
-        Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-        change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE;
-        change.date = sr_clock_wall_ms();
+    if (status == SR_OK && catalog->epoch > 0 && catalog->secret_created_ms == 0) {
+        Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+        change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME;
+        change.set_secret_time = sr_clock_wall_ms();
         for (size_t i = 0; i < catalog->n_entry; i++) { /* it is as old as what it has sealed */
-            const Strongroom__OffsiteEntry *entry = catalog->entry[i];
-            if (sr_backup_can_decrypt(catalog, entry) && entry->begun_ms != 0 &&
-                entry->begun_ms < change.date) {
-                change.date = entry->begun_ms;
+            const Strongroom__BackupEntry *entry = catalog->entry[i];
+            if (sr_backup_can_decrypt(catalog, entry) && entry->started_ms != 0 &&
+                entry->started_ms < change.set_secret_time) {
+                change.set_secret_time = entry->started_ms;
             }
         }
         status = propose(rotation, &change, rotation->config->name, err);
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return status;
 }
 
-static int propose_new_secret(struct sr_rotation *rotation, const Strongroom__OffsiteRecord *catalog,
+static int propose_new_secret(struct sr_rotation *rotation, const Strongroom__BackupCatalog *catalog,
                   const char *actor, struct sr_err *err)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
     struct sr_backup_secret *secret = NULL;
-    Strongroom__OffsiteReseal rotate = STRONGROOM__OFFSITE_RESEAL__INIT;
+    Strongroom__BackupRotateSecret rotate = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     rotate.secret = (ProtobufCBinaryData){sizeof(packed), packed};
-    rotate.follows = catalog->public_key;
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL;
-    change.reseal = &rotate;
+    rotate.replaces_key = catalog->public_key;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
+    change.rotate_secret = &rotate;
     int status = sr_backup_secret_generate(&secret, err);
     if (status == SR_OK) {
         sr_backup_secret_pack(secret, packed);
@@ -58,7 +58,7 @@ static int propose_new_secret(struct sr_rotation *rotation, const Strongroom__Of
 
 int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     int status = sr_rotation_check_level(rotation, err);
     status = status == SR_OK ? sr_store_catalog(rotation->options.store, &catalog, err) : status;
     if (status == SR_OK) {
@@ -67,7 +67,7 @@ int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, str
                      : sr_err_set(err, SR_REJECTED,
                                   "there is no archive secret: the cluster makes no backups");
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (status == SR_OK) {
         sr_log(SR_LOG_WARN, "keys", "archives are sealed and signed with other keys",
                "actor=\"%s\" advice=\"note the fingerprint that strongroom key list shows\"",

@@ -64,21 +64,21 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
 
 static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list *list)
 {
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     if (sr_store_catalog(rotation->options.store, &catalog, NULL) == SR_OK && catalog->epoch > 0) {
         struct sr_key_info *key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster",
-                                          &(struct sr_key_facts){.since_ms = catalog->secret_ms});
+                                          &(struct sr_key_facts){.since_ms = catalog->secret_created_ms});
         sr_fingerprint(catalog->public_key.data, key->fingerprint);
         key->due_ms = due_at(key->created_ms, rotation->config->keys.archive_age_ms);
         key->uses = sr_backup_secret_uses(catalog);
         key->obstacle = list->obstacles[SR_BACKUP_SECRET_KEY].text;
-        for (size_t i = catalog->n_former; i-- > 0;) {
+        for (size_t i = catalog->n_retired_keys; i-- > 0;) {
             key = add_key(list, SR_BACKUP_SECRET_KEY, "cluster", &(struct sr_key_facts){0});
             key->state = "former";
-            sr_fingerprint(catalog->former[i]->public_key.data, key->fingerprint);
+            sr_fingerprint(catalog->retired_keys[i]->public_key.data, key->fingerprint);
         }
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation)

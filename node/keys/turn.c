@@ -32,7 +32,7 @@ static int propose(struct sr_rotation *rotation, uint64_t epoch, uint64_t member
 
 /* The rule of a drain holds. But if all members are healthy, no better time will come: a cluster of
  * one or two pauses. */
-static int check_spare(struct sr_rotation *rotation, const Strongroom__ClusterRecord *record,
+static int check_spare(struct sr_rotation *rotation, const Strongroom__Membership *record,
                        struct sr_err *err)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -64,7 +64,7 @@ static int check_spare(struct sr_rotation *rotation, const Strongroom__ClusterRe
 }
 
 /* Get the membership, which the caller frees, and record when its epoch was first seen. */
-static int read_record(struct sr_rotation *rotation, Strongroom__ClusterRecord **ret,
+static int read_record(struct sr_rotation *rotation, Strongroom__Membership **ret,
                        struct sr_err *err)
 {
     int status = sr_store_membership(rotation->options.store, ret, err);
@@ -78,12 +78,12 @@ static int read_record(struct sr_rotation *rotation, Strongroom__ClusterRecord *
 /* SR_OK: this node may stop, according to the membership at rotation->turn_epoch. */
 static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     int status = read_record(rotation, &record, err);
     if (status != SR_OK) {
         return status;
     }
-    const Strongroom__MemberRecord *holder =
+    const Strongroom__MemberInfo *holder =
         sr_restart_lock_holder(record, rotation->options.dir->member_id);
     if (atomic_load(rotation->options.stopping)) {
         status = sr_rotation_outcome(SR_API_STOPPED, err);
@@ -94,7 +94,7 @@ static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
                      ? check_spare(rotation, record, err)
                      : SR_AGAIN;
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return status;
 }
 
@@ -129,7 +129,7 @@ static bool is_caught_up(const struct sr_rotation *rotation)
 
 void sr_turn_end(struct sr_rotation *rotation)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err;
     if (read_record(rotation, &record, &err) != SR_OK) {
         return;
@@ -141,5 +141,5 @@ void sr_turn_end(struct sr_rotation *rotation)
         now_ms >= rotation->turn_since_ms + SETTLE_MS) {
         (void)propose(rotation, record->epoch, 0, &err); /* or in the next round */
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }

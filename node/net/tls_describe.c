@@ -124,7 +124,7 @@ void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena 
         ret->revocation_lists[ret->n_revocation_lists++] =
             describe_list(&writer, sk_X509_CRL_value(bundle->lists, i));
     }
-    ret->expired_list_refuses = !bundle->files.crl_warns;
+    ret->reject_expired_crl = !bundle->files.crl_warns;
     ret->client_certificate_optional = bundle->files.client_certificate_optional;
     BIO_free(writer.text);
 }

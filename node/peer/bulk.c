@@ -115,10 +115,10 @@ bool sr_bulk_is_stopped(const struct sr_bulk *bulk)
 
 /* ---- The hello ---- */
 
-static int status_of(Strongroom__Hello__Refusal code)
+static int status_of(Strongroom__Hello__Rejection code)
 {
-    return code == STRONGROOM__HELLO__REFUSAL__REMOVED ? SR_REMOVED
-           : code == STRONGROOM__HELLO__REFUSAL__BUSY  ? SR_LIMIT
+    return code == STRONGROOM__HELLO__REJECTION__REMOVED ? SR_REMOVED
+           : code == STRONGROOM__HELLO__REJECTION__BUSY  ? SR_LIMIT
                                                        : SR_REJECTED;
 }
 
@@ -137,9 +137,9 @@ static int check_response(const struct sr_bulk_options *options, const Strongroo
     if (is_match && options->purpose == STRONGROOM__HELLO__PURPOSE__PROBE) {
         return SR_OK; /* an older version refuses this purpose, but the answer shows that it runs */
     }
-    if (hello->refusal[0] != '\0') {
-        return sr_err_set(err, is_match ? status_of(hello->refusal_code) : SR_REJECTED,
-                          "the member says: %.200s", hello->refusal);
+    if (hello->rejection[0] != '\0') {
+        return sr_err_set(err, is_match ? status_of(hello->rejection_code) : SR_REJECTED,
+                          "the member says: %.200s", hello->rejection);
     }
     if (!is_match) {
         return sr_err_set(err, SR_REJECTED, "the answer is of another member or to another hello");

@@ -43,8 +43,8 @@ static uint64_t listed_bytes(const Strongroom__Envelope *envelope)
             sum += append->entries[i]->length;
         }
     }
-    if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_IMAGE_CHUNK) {
-        sum += envelope->image_chunk->length;
+    if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK) {
+        sum += envelope->snapshot_chunk->length;
     }
     if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_FORWARD) {
         const Strongroom__Forward *forward = envelope->forward;

@@ -113,13 +113,13 @@ static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello 
         return is_known;
     }
     if (peers->events.on_bulk == NULL ||
-        (!is_join && hello->purpose != STRONGROOM__HELLO__PURPOSE__IMAGE)) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__FORMAT, "purpose %d is not known here",
+        (!is_join && hello->purpose != STRONGROOM__HELLO__PURPOSE__SNAPSHOT)) {
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT, "purpose %d is not known here",
                     (int)hello->purpose);
         return false;
     }
     if (bulk_is_busy(peers, incoming->stream, hello->purpose)) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__BUSY,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__BUSY,
                     "enough connections of this kind are served already, try later");
         return false;
     }
@@ -189,7 +189,7 @@ static void greet(struct incoming *incoming, const Strongroom__Hello *hello)
     }
     if (member->current != NULL && member->current->sequence > incoming->sequence) {
         /* A member opens a new connection only after it has given up the old one. */
-        link_reject(&rejection, STRONGROOM__HELLO__REFUSAL__SUPERSEDED,
+        link_reject(&rejection, STRONGROOM__HELLO__REJECTION__SUPERSEDED,
                     "superseded by a newer connection");
         reject_hello(incoming, hello, &rejection);
         return;

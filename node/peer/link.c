@@ -197,12 +197,12 @@ void link_respond_hello(const struct sr_peers *peers, struct sr_stream *stream,
     char text[REASON_MAX];
     memcpy(text, rejection->text, sizeof(text));
     link_fill_response(peers, &hello, request);
-    hello.refusal_code = rejection->code;
-    hello.refusal = text;
+    hello.rejection_code = rejection->code;
+    hello.rejection = text;
     send_hello(stream, &hello);
 }
 
-void link_reject(struct rejection *rejection, Strongroom__Hello__Refusal code, const char *format, ...)
+void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -215,12 +215,12 @@ bool link_check_format(const Strongroom__Hello *hello, struct rejection *rejecti
 {
     *rejection = (struct rejection){0};
     if (hello->format != SR_PEER_FORMAT) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__FORMAT,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT,
                     "peer format %" PRIu32 ", here it is %d", hello->format, SR_PEER_FORMAT);
         return false;
     }
     if ((hello->incompatible & ~SR_PEER_INCOMPATIBLE) != 0) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__FORMAT,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT,
                     "peer features 0x%" PRIx64 ", which this version does not know",
                     hello->incompatible & ~SR_PEER_INCOMPATIBLE);
         return false;
@@ -235,38 +235,38 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
         return NULL;
     }
     if (hello->cluster_id != peers->cluster_id) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__WRONG_CLUSTER,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__WRONG_CLUSTER,
                     "cluster id %016" PRIx64 ", here it is %016" PRIx64, hello->cluster_id,
                     peers->cluster_id);
         return NULL;
     }
     struct member *member = members_find(peers, hello->member_id);
     if (member == NULL && members_is_removed(peers, hello->member_id)) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__REMOVED,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__REMOVED,
                     "member id %016" PRIx64 " was removed from the cluster", hello->member_id);
         return NULL;
     }
     if (member == NULL) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__WRONG_MEMBER,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__WRONG_MEMBER,
                     "member id %016" PRIx64 " is not another member here", hello->member_id);
         return NULL;
     }
     if (!sr_stream_peer_has_dns_name(stream, member->name)) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__CERTIFICATE,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__CERTIFICATE,
                     "member id %016" PRIx64 " is %.100s, which the certificate does not name",
                     member->id, member->name);
         return NULL;
     }
     if (hello->incarnation != 0 && member->incarnation != 0 &&
         hello->incarnation != member->incarnation) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__REUSED_ID,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__REUSED_ID,
                     "member id %016" PRIx64 " came with another data directory than before: bring "
                     "back the one that it had, or make it a new member with strongroom rebuild",
                     member->id);
         return NULL;
     }
     if (hello->target_id != peers->self) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__WRONG_MEMBER,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__WRONG_MEMBER,
                     "meant for member id %016" PRIx64 ", this is %016" PRIx64, hello->target_id,
                     peers->self);
         return NULL;

@@ -108,7 +108,7 @@ void outgoing_ping(struct outgoing *outgoing, uint64_t now_ns)
  * it means us. */
 static bool reports_removal(const struct outgoing *outgoing, const Strongroom__Hello *hello)
 {
-    return hello->refusal_code == STRONGROOM__HELLO__REFUSAL__REMOVED &&
+    return hello->rejection_code == STRONGROOM__HELLO__REJECTION__REMOVED &&
            hello->cluster_id == outgoing->peers->cluster_id &&
            hello->member_id == outgoing->member->id && hello->target_id == outgoing->peers->self &&
            hello->session == outgoing->session;
@@ -117,8 +117,8 @@ static bool reports_removal(const struct outgoing *outgoing, const Strongroom__H
 bool outgoing_check_response(const struct outgoing *outgoing, const struct sr_stream *stream,
                            const Strongroom__Hello *hello, struct sr_err *err)
 {
-    if (hello->refusal[0] != '\0') {
-        sr_err_set(err, SR_REJECTED, "the member says: %.200s", hello->refusal);
+    if (hello->rejection[0] != '\0') {
+        sr_err_set(err, SR_REJECTED, "the member says: %.200s", hello->rejection);
         return false;
     }
     struct rejection rejection;

@@ -200,7 +200,7 @@ static bool is_known_to(const struct member *to, const Strongroom__Envelope *env
     switch (envelope->message_case) {
     case STRONGROOM__ENVELOPE__MESSAGE_MEMBERS:
     case STRONGROOM__ENVELOPE__MESSAGE_PROGRESS:
-    case STRONGROOM__ENVELOPE__MESSAGE_IMAGE_NEEDED:
+    case STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_NEEDED:
     case STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT:
         return sr_gauge_read(&to->metrics.feature_level) >= SR_FEATURE_LEVEL_CLUSTER;
     default:

@@ -213,10 +213,10 @@ int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_c
                     void *arg, struct sr_err *err);
 /* Why a connection is not wanted; NONE and "" when it is. */
 struct rejection {
-    Strongroom__Hello__Refusal code;
+    Strongroom__Hello__Rejection code;
     char text[REASON_MAX]; /* may be told to the other side */
 };
-void link_reject(struct rejection *rejection, Strongroom__Hello__Refusal code, const char *format, ...)
+void link_reject(struct rejection *rejection, Strongroom__Hello__Rejection code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Send our hello to @target, or our answer to the hello @request. */
 void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uint64_t target,

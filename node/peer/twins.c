@@ -32,7 +32,7 @@ bool duplicate_reject(struct member *member, const Strongroom__Hello *hello, con
         return false;
     }
     if (process == twins->rejected && member->current != NULL) {
-        link_reject(rejection, STRONGROOM__HELLO__REFUSAL__SUPERSEDED,
+        link_reject(rejection, STRONGROOM__HELLO__REJECTION__SUPERSEDED,
                     "another node runs as member %s, too: one of the two machines is a clone and "
                     "has to be stopped",
                     member->name);

@@ -81,7 +81,7 @@ static int connect_to(struct attempt *attempt, struct sr_err *err)
         .target = attempt->member,
         .target_name = source.name,
         .address = source.address,
-        .purpose = STRONGROOM__HELLO__PURPOSE__IMAGE,
+        .purpose = STRONGROOM__HELLO__PURPOSE__SNAPSHOT,
         .feature_level = options->feature_level,
         .tls = options->tls,
         .stop = &attempt->receiver->stop,
@@ -93,15 +93,15 @@ static int ask_for_snapshot(struct attempt *attempt, const struct sr_snapshot_po
                             struct sr_err *err)
 {
     uint8_t packed[SR_SNAPSHOT_POSITION_BYTES];
-    Strongroom__ImageRequest request = STRONGROOM__IMAGE_REQUEST__INIT;
+    Strongroom__SnapshotRequest request = STRONGROOM__SNAPSHOT_REQUEST__INIT;
     request.after_index = sr_store_applied_index(attempt->receiver->options.store);
     if (position->chunk > 0) {
         sr_snapshot_position_pack(position, packed);
         request.position = (ProtobufCBinaryData){sizeof(packed), packed};
     }
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REQUEST;
-    envelope.image_request = &request;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REQUEST;
+    envelope.snapshot_request = &request;
     return sr_bulk_send(attempt->bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
 }
 
@@ -114,9 +114,9 @@ static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kin
         return status;
     }
     const Strongroom__Envelope *envelope = ret_frame->envelope;
-    if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REFUSED) {
+    if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REJECTED) {
         return sr_err_set(err, SR_REJECTED, "the member says: %.250s",
-                          envelope->image_refused->reason);
+                          envelope->snapshot_rejected->reason);
     }
     return envelope->message_case == kind
                ? SR_OK
@@ -146,12 +146,12 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
     sr_snapshot_writer_position(attempt->writer, &position);
     int status = ask_for_snapshot(attempt, &position, err);
     if (status == SR_OK) {
-        status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_IMAGE_BEGIN, &frame, err);
+        status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN, &frame, err);
     }
     if (status != SR_OK) {
         return status;
     }
-    const Strongroom__ImageBegin *begin = frame.envelope->image_begin;
+    const Strongroom__SnapshotBegin *begin = frame.envelope->snapshot_begin;
     attempt->index = begin->index;
     attempt->total = begin->bytes;
     attempt->bytes = begin->resumed ? position.bytes : 0;
@@ -167,11 +167,11 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
 static int take_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *err)
 {
     struct sr_frame frame;
-    int status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_IMAGE_CHUNK, &frame, err);
+    int status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK, &frame, err);
     if (status != SR_OK) {
         return status;
     }
-    const Strongroom__ImageChunk *message = frame.envelope->image_chunk;
+    const Strongroom__SnapshotChunk *message = frame.envelope->snapshot_chunk;
     struct sr_snapshot_chunk chunk = {
         .number = message->number, .data = frame.payload, .last = message->last};
     if (message->content.len != sizeof(chunk.content) ||

@@ -44,11 +44,11 @@ static int reject_transfer(struct transfer *transfer, int status, struct sr_err 
 {
     char reason[REASON_BYTES];
     snprintf(reason, sizeof(reason), "%.200s", err->text);
-    Strongroom__ImageRefused rejected = STRONGROOM__IMAGE_REFUSED__INIT;
+    Strongroom__SnapshotRejected rejected = STRONGROOM__SNAPSHOT_REJECTED__INIT;
     rejected.reason = reason;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REFUSED;
-    envelope.image_refused = &rejected;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REJECTED;
+    envelope.snapshot_rejected = &rejected;
     (void)sr_bulk_send(transfer->bulk, &envelope, (struct sr_bytes){NULL, 0}, NULL);
     return status;
 }
@@ -61,8 +61,8 @@ static int receive_request(struct transfer *transfer, struct sr_snapshot_positio
     if (status != SR_OK) {
         return status;
     }
-    const Strongroom__ImageRequest *request = frame.envelope->image_request;
-    if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_IMAGE_REQUEST ||
+    const Strongroom__SnapshotRequest *request = frame.envelope->snapshot_request;
+    if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REQUEST ||
         (request->position.len != 0 && request->position.len != SR_SNAPSHOT_POSITION_BYTES)) {
         return sr_err_set(err, SR_INVALID, "not a request for an image");
     }
@@ -104,16 +104,16 @@ static void report(const struct transfer *transfer, uint64_t bytes, uint64_t tot
 static int send_begin(struct transfer *transfer, bool resumed, struct sr_err *err)
 {
     struct sr_snapshot_info *info = &transfer->slot->info;
-    Strongroom__ImageBegin begin = STRONGROOM__IMAGE_BEGIN__INIT;
-    begin.image_id = (ProtobufCBinaryData){sizeof(info->id), info->id};
+    Strongroom__SnapshotBegin begin = STRONGROOM__SNAPSHOT_BEGIN__INIT;
+    begin.snapshot_id = (ProtobufCBinaryData){sizeof(info->id), info->id};
     begin.index = info->index;
     begin.term = info->term;
     begin.revision = info->revision;
     begin.bytes = info->bytes;
     begin.resumed = resumed;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_BEGIN;
-    envelope.image_begin = &begin;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN;
+    envelope.snapshot_begin = &begin;
     sr_log(SR_LOG_INFO, "image", resumed ? "sending on" : "sending",
            "member=%016" PRIx64 " index=%" PRIu64 " revision=%" PRId64 " bytes=%" PRIu64
            " at=%" PRIu64,
@@ -161,14 +161,14 @@ static int send_chunk(struct transfer *transfer, struct sr_snapshot_chunk *chunk
                       struct sr_err *err)
 {
     struct sr_snapshot_sender *sender = transfer->sender;
-    Strongroom__ImageChunk message = STRONGROOM__IMAGE_CHUNK__INIT;
+    Strongroom__SnapshotChunk message = STRONGROOM__SNAPSHOT_CHUNK__INIT;
     message.number = chunk->number;
     message.length = (uint32_t)chunk->data.size;
     message.content = (ProtobufCBinaryData){sizeof(chunk->content), chunk->content};
     message.last = chunk->last;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_CHUNK;
-    envelope.image_chunk = &message;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK;
+    envelope.snapshot_chunk = &message;
     if (!wait_for_rate(transfer, chunk->data.size)) {
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
     }

@@ -67,7 +67,7 @@ int sr_audit_mark_open(ProtobufCBinaryData document, struct sr_audit_mark *ret, 
     return status;
 }
 
-int sr_audit_proof_sign(const Strongroom__V1__AuditProof *said,
+int sr_audit_proof_sign(const Strongroom__V1__AuditCheckpoint *said,
                         const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
                         struct sr_err *err)
 {
@@ -101,14 +101,14 @@ int sr_audit_proof_open(struct sr_bytes document, struct sr_audit_proof *ret, st
     *ret = (struct sr_audit_proof){0};
     int status = sr_signed_open(PROOF_LABEL, document, &payload, &size, ret->signer, err);
     if (status == SR_OK) {
-        ret->said = strongroom__v1__audit_proof__unpack(NULL, size, payload);
+        ret->said = strongroom__v1__audit_checkpoint__unpack(NULL, size, payload);
     }
     sr_free(payload);
-    if (ret->said != NULL && ret->said->mark.len > 0) {
-        status = sr_audit_mark_open(ret->said->mark, &ret->mark, err);
+    if (ret->said != NULL && ret->said->prune_record.len > 0) {
+        status = sr_audit_mark_open(ret->said->prune_record, &ret->mark, err);
     }
-    if (status == SR_OK && ret->said != NULL && ret->said->expiry_mark.len > 0) {
-        status = sr_audit_mark_open(ret->said->expiry_mark, &ret->expiry, err);
+    if (status == SR_OK && ret->said != NULL && ret->said->expiry_record.len > 0) {
+        status = sr_audit_mark_open(ret->said->expiry_record, &ret->expiry, err);
     }
     if (status == SR_OK && (ret->said == NULL || !take_links(ret))) {
         status = sr_err_set(err, SR_CORRUPT, "edited: it is malformed");
@@ -118,15 +118,15 @@ int sr_audit_proof_open(struct sr_bytes document, struct sr_audit_proof *ret, st
 
 void sr_audit_proof_close(struct sr_audit_proof *proof)
 {
-    strongroom__v1__audit_proof__free_unpacked(proof->said, NULL);
+    strongroom__v1__audit_checkpoint__free_unpacked(proof->said, NULL);
     proof->said = NULL;
 }
 
 bool sr_audit_proof_is_by(const struct sr_audit_proof *proof, const char *fingerprint)
 {
     const uint8_t *key = proof->signer;
-    for (size_t i = proof->said->n_former_keys; !sr_fingerprint_matches(fingerprint, key); i--) {
-        const Strongroom__FormerKey *retired = i > 0 ? proof->said->former_keys[i - 1] : NULL;
+    for (size_t i = proof->said->n_retired_keys; !sr_fingerprint_matches(fingerprint, key); i--) {
+        const Strongroom__RetiredKey *retired = i > 0 ? proof->said->retired_keys[i - 1] : NULL;
         if (retired == NULL || retired->public_key.len != SR_SIGNING_BYTES ||
             retired->signature.len != SR_SIGNATURE_BYTES ||
             !sr_rotation_chain_verify(retired->public_key.data, retired->signature.data, key)) {

@@ -31,7 +31,7 @@ int sr_audit_mark_sign(const struct sr_audit_link *base, const uint8_t seed[SR_S
 int sr_audit_mark_open(ProtobufCBinaryData document, struct sr_audit_mark *ret, struct sr_err *err);
 
 struct sr_audit_proof {
-    Strongroom__V1__AuditProof *said;
+    Strongroom__V1__AuditCheckpoint *said;
     uint8_t signer[SR_SIGNING_BYTES];
     struct sr_audit_mark mark;                      /* zeros: nothing was pruned */
     struct sr_audit_mark expiry;                    /* entries from here to @mark were moved */
@@ -46,7 +46,7 @@ static inline bool sr_audit_proof_lacks_moved(const struct sr_audit_proof *proof
 }
 
 /* Append the document of @said to @out. SR_CRYPTO. */
-int sr_audit_proof_sign(const Strongroom__V1__AuditProof *said,
+int sr_audit_proof_sign(const Strongroom__V1__AuditCheckpoint *said,
                         const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
                         struct sr_err *err);
 /* Check the signatures of @document and of its mark. Close @ret, also after SR_CORRUPT. */

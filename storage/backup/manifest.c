@@ -35,7 +35,7 @@ static void add_keys(struct sr_manifest_builder *builder, const struct sr_archiv
     Strongroom__Manifest *manifest = &builder->manifest;
     sr_check(keyring->recovery_count <= SR_RECOVERY_KEYS_MAX);
     if (keyring->secret != NULL) {
-        manifest->archive_kek_id = lend(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
+        manifest->wrapping_key_id = lend(keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES);
     }
     for (size_t i = 0; i < keyring->recovery_count; i++) {
         builder->recovery_ids[i] = lend(keyring->recovery[i].id, SR_KEY_ID_BYTES);
@@ -316,7 +316,7 @@ void sr_manifest_free(struct sr_manifest *manifest)
 
 /* ---- Proofs ---- */
 
-int sr_test_result_sign(const Strongroom__Proof *result, const uint8_t seed[SR_SIGNING_BYTES],
+int sr_test_result_sign(const Strongroom__RestoreTestResult *result, const uint8_t seed[SR_SIGNING_BYTES],
                   struct sr_buf *ret_file, struct sr_err *err)
 {
     int status = sr_test_result_validate(result, err);
@@ -341,12 +341,12 @@ static int check_tester(const uint8_t key[SR_SIGNING_BYTES],
                       by);
 }
 
-static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Strongroom__Proof **ret,
+static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Strongroom__RestoreTestResult **ret,
                         struct sr_err *err)
 {
-    int status = sr_message_check(&strongroom__proof__descriptor, payload.data, payload.size, err);
-    Strongroom__Proof *result =
-        status == SR_OK ? strongroom__proof__unpack(NULL, payload.size, payload.data) : NULL;
+    int status = sr_message_check(&strongroom__restore_test_result__descriptor, payload.data, payload.size, err);
+    Strongroom__RestoreTestResult *result =
+        status == SR_OK ? strongroom__restore_test_result__unpack(NULL, payload.size, payload.data) : NULL;
     if (result == NULL) {
         return sr_err_set(err, SR_CORRUPT, "impossible: what is signed is no proof");
     }
@@ -363,7 +363,7 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Stro
                             result->cluster_id, cluster_id);
     }
     if (status != SR_OK) {
-        strongroom__proof__free_unpacked(result, NULL);
+        strongroom__restore_test_result__free_unpacked(result, NULL);
         return status;
     }
     *ret = result;
@@ -372,7 +372,7 @@ static int unpack_test_result(struct sr_bytes payload, uint64_t cluster_id, Stro
 
 int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
                   const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
-                  Strongroom__Proof **ret, struct sr_err *err)
+                  Strongroom__RestoreTestResult **ret, struct sr_err *err)
 {
     uint8_t key[SR_SIGNING_BYTES];
     uint8_t *payload = NULL;

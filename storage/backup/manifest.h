@@ -72,8 +72,8 @@ struct sr_manifest_builder {
     ProtobufCBinaryData recovery_ids[SR_RECOVERY_KEYS_MAX];
     struct sr_archive_info info;
     ProtobufCBinaryData *groups;                        /* freed by sr_manifest_builder_close */
-    Strongroom__FormerKey former[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
-    Strongroom__FormerKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__RetiredKey former[SR_BACKUP_RETIRED_KEYS_MAX]; /* storage/backup/signers.h */
+    Strongroom__RetiredKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 /* Fill in what the archive says of itself: format, kind, ids, revisions, hashes, size, digests,
  * object name, and the key ids of @keyring. @digests and @keyring are borrowed until close. The caller
@@ -154,13 +154,13 @@ int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_m
 
 /* ---- Proofs ---- */
 
-int sr_test_result_sign(const Strongroom__Proof *result, const uint8_t seed[SR_SIGNING_BYTES],
+int sr_test_result_sign(const Strongroom__RestoreTestResult *result, const uint8_t seed[SR_SIGNING_BYTES],
                   struct sr_buf *ret_file, struct sr_err *err);
-/* Check and unpack @file. Free the result with strongroom__proof__free_unpacked(*ret, NULL). The
+/* Check and unpack @file. Free the result with strongroom__restore_test_result__free_unpacked(*ret, NULL). The
  * proof must belong to @cluster_id (0: any). One of the @key_count keys must have signed it: the
  * cluster's, or one of its recovery keys. SR_CORRUPT, SR_REJECTED, SR_FORMAT, SR_CRYPTO. */
 int sr_test_result_open(struct sr_bytes file, uint64_t cluster_id,
                   const uint8_t (*keys)[SR_SIGNING_BYTES], size_t key_count,
-                  Strongroom__Proof **ret, struct sr_err *err);
+                  Strongroom__RestoreTestResult **ret, struct sr_err *err);
 
 #endif

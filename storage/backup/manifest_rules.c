@@ -102,7 +102,7 @@ static int check_revisions(const Strongroom__Manifest *manifest, struct sr_err *
         (!full && manifest->n_kept != 0) || manifest->oldest_sequence > manifest->sequence) {
         return wrong(err, "it says what belongs to another kind");
     }
-    if (manifest->begun_ms > manifest->ended_ms) {
+    if (manifest->started_ms > manifest->finished_ms) {
         return wrong(err, "it ended before it began");
     }
     return SR_OK;
@@ -138,8 +138,8 @@ static int check_hashes(const Strongroom__Manifest *manifest, struct sr_err *err
         !is_hash(&manifest->sha256)) {
         return wrong(err, "a hash or an id is missing or has a wrong length");
     }
-    if (manifest->archive_kek_id.len + manifest->n_recovery_key_ids == 0 ||
-        (manifest->archive_kek_id.len != 0 && manifest->archive_kek_id.len != SR_KEY_ID_BYTES) ||
+    if (manifest->wrapping_key_id.len + manifest->n_recovery_key_ids == 0 ||
+        (manifest->wrapping_key_id.len != 0 && manifest->wrapping_key_id.len != SR_KEY_ID_BYTES) ||
         manifest->n_recovery_key_ids > SR_RECOVERY_KEYS_MAX) {
         return wrong(err, "it does not say who can open the archive");
     }
@@ -175,12 +175,12 @@ static int check_links(const Strongroom__Manifest *manifest, struct sr_err *err)
 
 static int check_former(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
-    bool good = manifest->n_former_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
-                is_hash_or_none(&manifest->changes_sha256) &&
-                (manifest->changes_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
-    for (size_t i = 0; good && i < manifest->n_former_keys; i++) {
-        good = manifest->former_keys[i]->public_key.len == SR_SIGNING_BYTES &&
-               manifest->former_keys[i]->signature.len == SR_SIGNATURE_BYTES;
+    bool good = manifest->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
+                is_hash_or_none(&manifest->incremental_sha256) &&
+                (manifest->incremental_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
+    for (size_t i = 0; good && i < manifest->n_retired_keys; i++) {
+        good = manifest->retired_keys[i]->public_key.len == SR_SIGNING_BYTES &&
+               manifest->retired_keys[i]->signature.len == SR_SIGNATURE_BYTES;
     }
     for (size_t i = 0; good && i < manifest->n_renamed_sha256; i++) {
         good = manifest->kind == SR_ARCHIVE_FULL && i < SR_BACKUP_RENAMED_MAX &&
@@ -210,13 +210,13 @@ int sr_manifest_validate(const Strongroom__Manifest *manifest, struct sr_err *er
     return status == SR_OK ? check_former(manifest, err) : status;
 }
 
-int sr_test_result_validate(const Strongroom__Proof *result, struct sr_err *err)
+int sr_test_result_validate(const Strongroom__RestoreTestResult *result, struct sr_err *err)
 {
     int status = check_format(result->format, result->incompatible, err);
     if (status != SR_OK) {
         return status;
     }
-    if (!is_name(result->target, SR_BACKUP_NAME_BYTES_MAX) || !is_text(result->prover) ||
+    if (!is_name(result->target, SR_BACKUP_NAME_BYTES_MAX) || !is_text(result->tester) ||
         !is_text(result->reason) || result->cluster_id == 0 || result->sequence == 0) {
         return wrong(err, "it does not say what was proven, and by whom");
     }
@@ -224,7 +224,7 @@ int sr_test_result_validate(const Strongroom__Proof *result, struct sr_err *err)
         !is_hash_or_none(&result->state_hash)) {
         return wrong(err, "a hash or an id is missing or has a wrong length");
     }
-    if (result->begun_ms > result->ended_ms || (!result->good && result->reason[0] == 0)) {
+    if (result->started_ms > result->finished_ms || (!result->success && result->reason[0] == 0)) {
         return wrong(err, "it ended before it began, or failed without a reason");
     }
     return SR_OK;

@@ -10,6 +10,6 @@
 
 /* SR_FORMAT: a newer version made it. SR_INVALID, with what is wrong. */
 int sr_manifest_validate(const Strongroom__Manifest *manifest, struct sr_err *err);
-int sr_test_result_validate(const Strongroom__Proof *result, struct sr_err *err);
+int sr_test_result_validate(const Strongroom__RestoreTestResult *result, struct sr_err *err);
 
 #endif

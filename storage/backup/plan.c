@@ -30,7 +30,7 @@
 uint64_t sr_plan_time(const struct sr_manifest *manifest)
 {
     const Strongroom__Manifest *body = manifest->body;
-    return body->newest_change_ms > 0 ? body->newest_change_ms : body->ended_ms;
+    return body->newest_change_ms > 0 ? body->newest_change_ms : body->finished_ms;
 }
 
 /* ---- Full backups ---- */

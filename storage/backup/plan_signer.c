@@ -76,8 +76,8 @@ static void add_line(struct sr_planning *planning, const struct sr_manifest *man
 {
     add_key(planning, manifest->public_key, SR_PLAN_BY_SIGNER);
     memcpy(planning->last_key, manifest->public_key, SR_SIGNING_BYTES);
-    for (size_t i = 0; i < manifest->body->n_former_keys; i++) {
-        add_key(planning, manifest->body->former_keys[i]->public_key.data, by);
+    for (size_t i = 0; i < manifest->body->n_retired_keys; i++) {
+        add_key(planning, manifest->body->retired_keys[i]->public_key.data, by);
         planning->has_former = planning->has_former || by == SR_PLAN_BY_FORMER;
     }
 }
@@ -288,8 +288,8 @@ static void name_all(struct sr_planning *planning, const Strongroom__Manifest *b
     for (size_t i = 0; i < body->n_kept; i++) {
         name(planning, body->kept[i]->sha256.data);
     }
-    if (body->changes_sha256.len > 0) {
-        name(planning, body->changes_sha256.data);
+    if (body->incremental_sha256.len > 0) {
+        name(planning, body->incremental_sha256.data);
     }
 }
 

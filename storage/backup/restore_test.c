@@ -54,7 +54,7 @@ static void name_archive(struct test_run *test_run, uint64_t cluster_id, const c
                          uint64_t sequence, const uint8_t *archive_id, const uint8_t *sha256)
 {
     struct sr_restore_test_result *result = test_run->result;
-    Strongroom__Proof *body = &result->body;
+    Strongroom__RestoreTestResult *body = &result->body;
     (void)snprintf(result->target_name, sizeof(result->target_name), "%s", target);
     body->cluster_id = cluster_id;
     body->target = result->target_name;
@@ -68,11 +68,11 @@ static void begin_test(struct test_run *test_run)
 {
     const struct sr_restore_test_options *options = test_run->options;
     struct sr_restore_test_result *result = test_run->result;
-    strongroom__proof__init(&result->body);
+    strongroom__restore_test_result__init(&result->body);
     result->body.format = SR_MANIFEST_FORMAT;
-    result->body.begun_ms = wall_ms(test_run);
+    result->body.started_ms = wall_ms(test_run);
     (void)snprintf(result->tester, sizeof(result->tester), "%s", options->tester);
-    result->body.prover = result->tester;
+    result->body.tester = result->tester;
     result->body.reason = result->reason;
     if (options->sequence != 0) {
         name_archive(test_run, options->cluster_id, options->target_name, options->sequence,
@@ -192,7 +192,7 @@ static int restore(struct test_run *test_run, struct sr_err *err)
                           last->body->object);
     }
     result->body.revision = stage_result.staged.revision;
-    result->body.changes_sequence =
+    result->body.incremental_sequence =
         last->body->kind == SR_ARCHIVE_INCREMENTAL ? last->body->sequence : 0;
     set_bytes(&result->body.state_hash, result->state_hash, stage_result.keyed_state,
               sizeof(stage_result.keyed_state));
@@ -245,14 +245,14 @@ static int conclude(struct test_run *test_run, int status, struct sr_err *err)
     if (status != SR_OK && !is_verdict(test_run, status, err)) {
         return err->status == SR_OK ? status : err->status;
     }
-    result->body.good = status == SR_OK;
+    result->body.success = status == SR_OK;
     if (status != SR_OK) {
         set_reason(result, err->text);
     }
     uint64_t now_ms = wall_ms(test_run);
     result->body.bytes = test_run->fetch.fetched_bytes;
     /* If the clock was set back meanwhile, the duration is unknown. */
-    result->body.ended_ms = now_ms > result->body.begun_ms ? now_ms : result->body.begun_ms;
+    result->body.finished_ms = now_ms > result->body.started_ms ? now_ms : result->body.started_ms;
     return sr_test_result_sign(&result->body, test_run->options->signing_seed, &result->file, err);
 }
 

@@ -49,7 +49,7 @@ struct sr_restore_test_options {
 };
 
 struct sr_restore_test_result {
-    Strongroom__Proof body;
+    Strongroom__RestoreTestResult body;
     struct sr_buf file; /* the signed result, to store under sr_test_result_name */
     /* What @body points into. */
     char target_name[SR_MANIFEST_TEXT_CHARS_MAX + 1];

@@ -15,8 +15,8 @@
 bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SIGNING_BYTES])
 {
     const uint8_t *next = manifest->public_key;
-    for (size_t i = manifest->body->n_former_keys; i > 0; i--) {
-        const Strongroom__FormerKey *former = manifest->body->former_keys[i - 1];
+    for (size_t i = manifest->body->n_retired_keys; i > 0; i--) {
+        const Strongroom__RetiredKey *former = manifest->body->retired_keys[i - 1];
         if (!sr_rotation_chain_verify(former->public_key.data, former->signature.data, next)) {
             return false;
         }
@@ -29,18 +29,18 @@ bool sr_signers_have(const struct sr_manifest *manifest, const uint8_t key[SR_SI
 }
 
 /* How many signed before @signer, as far as @catalog knows. */
-static size_t count_before(const Strongroom__OffsiteRecord *catalog,
+static size_t count_before(const Strongroom__BackupCatalog *catalog,
                            const uint8_t signer[SR_SIGNING_BYTES])
 {
     size_t count = 0;
-    while (count < catalog->n_former &&
-           memcmp(catalog->former[count]->public_key.data, signer, SR_SIGNING_BYTES) != 0) {
+    while (count < catalog->n_retired_keys &&
+           memcmp(catalog->retired_keys[count]->public_key.data, signer, SR_SIGNING_BYTES) != 0) {
         count++; /* up to the signer, if the secret was drawn anew since the archive was begun */
     }
     return count;
 }
 
-void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__OffsiteRecord *catalog,
+void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__BackupCatalog *catalog,
                      const uint8_t signer[SR_SIGNING_BYTES])
 {
     Strongroom__Manifest *manifest = &builder->manifest;
@@ -48,22 +48,22 @@ void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__Offs
         manifest->kind == SR_ARCHIVE_FULL ? SR_BACKUP_RETIRED_KEYS_MAX : SR_INCREMENTAL_RETIRED_KEYS_MAX;
     size_t before = count_before(catalog, signer);
     size_t first = before > max ? before - max : 0;
-    sr_check(catalog->n_former <= SR_BACKUP_RETIRED_KEYS_MAX);
+    sr_check(catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX);
     for (size_t i = first; i < before; i++) {
-        Strongroom__FormerKey *former = &builder->former[i - first];
-        strongroom__former_key__init(former);
-        former->public_key = catalog->former[i]->public_key;
-        former->signature = catalog->former[i]->signature;
+        Strongroom__RetiredKey *former = &builder->former[i - first];
+        strongroom__retired_key__init(former);
+        former->public_key = catalog->retired_keys[i]->public_key;
+        former->signature = catalog->retired_keys[i]->signature;
         builder->former_list[i - first] = former;
     }
-    manifest->n_former_keys = before - first;
-    manifest->former_keys = builder->former_list;
+    manifest->n_retired_keys = before - first;
+    manifest->retired_keys = builder->former_list;
     for (size_t i = 0;
-         manifest->kind == SR_ARCHIVE_FULL && manifest->n_former_keys > 0 && i < catalog->n_chain;
+         manifest->kind == SR_ARCHIVE_FULL && manifest->n_retired_keys > 0 && i < catalog->n_chain;
          i++) {
-        const Strongroom__OffsiteChain *chain = catalog->chain[i];
+        const Strongroom__BackupChain *chain = catalog->chain[i];
         if (chain->kind == SR_ARCHIVE_INCREMENTAL && strcmp(chain->target, manifest->target) == 0) {
-            manifest->changes_sha256 = chain->last_manifest_sha256; /* empty: there are none yet */
+            manifest->incremental_sha256 = chain->last_manifest_sha256; /* empty: there are none yet */
         }
     }
 }

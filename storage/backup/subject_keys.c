@@ -56,15 +56,15 @@ bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 /* ---- Packing ---- */
 
 /* A restored cluster completes open erasures with its own members and targets. */
-static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureRecord record,
+static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState record,
                       struct sr_subjects *table, struct sr_buf *out, struct sr_err *err)
 {
     record.n_members = record.n_targets = 0;
-    size_t size = strongroom__erasure_record__get_packed_size(&record);
+    size_t size = strongroom__erasure_state__get_packed_size(&record);
     sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
                             SR_ARCHIVE_WRAPPED_BYTES_MAX);
     sr_buf_append_u32(out, (uint32_t)size);
-    (void)strongroom__erasure_record__pack(&record, sr_buf_extend(out, size));
+    (void)strongroom__erasure_state__pack(&record, sr_buf_extend(out, size));
     int status = SR_OK;
     for (uint32_t first = 0; status == SR_OK && first <= point.rows;
          first += SR_SUBJECT_PIECE_ROWS) {
@@ -93,7 +93,7 @@ static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *
 }
 
 static int sign(const char *name, const struct sr_buf *wrapped,
-                const struct sr_backup_secret *secret, const Strongroom__OffsiteRecord *catalog,
+                const struct sr_backup_secret *secret, const Strongroom__BackupCatalog *catalog,
                 struct sr_buf *file, struct sr_err *err)
 {
     struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
@@ -112,8 +112,8 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     body.object = object;
     body.sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     body.wrapped = (ProtobufCBinaryData){wrapped->size, wrapped->data};
-    body.former_keys = signers.manifest.former_keys;
-    body.n_former_keys = signers.manifest.n_former_keys;
+    body.retired_keys = signers.manifest.retired_keys;
+    body.n_retired_keys = signers.manifest.n_retired_keys;
     (void)strongroom__subject_keys__pack(
         &body, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&body)));
     status = sr_signed_pack(LABEL, secret->signing_seed,
@@ -124,7 +124,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
 }
 
 int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring,
-                      const Strongroom__OffsiteRecord *catalog, struct sr_buf *file,
+                      const Strongroom__BackupCatalog *catalog, struct sr_buf *file,
                       struct sr_err *err)
 {
     struct sr_buf wrapped = {0};
@@ -137,9 +137,9 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
 }
 
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
-                         const Strongroom__ErasureRecord *record, struct sr_subjects *table,
+                         const Strongroom__ErasureState *record, struct sr_subjects *table,
                          const struct sr_archive_keyring *keyring,
-                         const Strongroom__OffsiteRecord *catalog, struct sr_buf *ret_file,
+                         const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err)
 {
     int status = pack_plain(name->point, *record, table, ret_file, err);
@@ -151,13 +151,13 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
 static bool is_trusted(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
                        const char *fingerprint)
 {
-    Strongroom__Manifest line = {.former_keys = body->former_keys,
-                                 .n_former_keys = body->n_former_keys};
+    Strongroom__Manifest line = {.retired_keys = body->retired_keys,
+                                 .n_retired_keys = body->n_retired_keys};
     struct sr_manifest signers = {.body = &line};
     const uint8_t *known = NULL;
     memcpy(signers.public_key, signer, SR_SIGNING_BYTES);
-    for (size_t i = 0; i < body->n_former_keys; i++) {
-        const Strongroom__FormerKey *former = body->former_keys[i];
+    for (size_t i = 0; i < body->n_retired_keys; i++) {
+        const Strongroom__RetiredKey *former = body->retired_keys[i];
         if (i == SR_BACKUP_RETIRED_KEYS_MAX || former->public_key.len != SR_SIGNING_BYTES ||
             former->signature.len != SR_SIGNATURE_BYTES) {
             return false;

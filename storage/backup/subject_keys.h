@@ -6,7 +6,7 @@
  *
  *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-ROWS-SEALING.srk      hexadecimal
  *
- *   sealed: size u32 and ErasureRecord, the table (storage/keys/subject_table.h)
+ *   sealed: size u32 and ErasureState, the table (storage/keys/subject_table.h)
  *   signed: SubjectKeys (proto/archive.proto)
  *   size of the signed part u32
  *
@@ -48,7 +48,7 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
 /* Encrypt and sign @file in place, as the object @name. Segments of the audit log (audit_segment.h)
  * share this format. SR_CRYPTO. */
 int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring,
-                      const Strongroom__OffsiteRecord *catalog, struct sr_buf *file,
+                      const Strongroom__BackupCatalog *catalog, struct sr_buf *file,
                       struct sr_err *err);
 /* In place of a fingerprint, for a caller that authenticates the content by a trusted hash. */
 extern const char SR_OBJECT_ANY_SIGNER[];
@@ -57,9 +57,9 @@ extern const char SR_OBJECT_ANY_SIGNER[];
  * the caller wipes. @catalog says who signed before. SR_REJECTED: as sr_subjects_pack. SR_CRYPTO.
  */
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
-                         const Strongroom__ErasureRecord *record, struct sr_subjects *table,
+                         const Strongroom__ErasureState *record, struct sr_subjects *table,
                          const struct sr_archive_keyring *keyring,
-                         const Strongroom__OffsiteRecord *catalog, struct sr_buf *ret_file,
+                         const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err);
 /* Check that @file is the object @name, signed by the key with @fingerprint or by one that has
  * followed it. With @keyring, also open it in place. SR_CORRUPT, SR_KEY. SR_AGAIN: the archive secret

@@ -14,7 +14,7 @@
 
 static void pack_record(const struct sr_import *import, struct sr_buf *out)
 {
-    Strongroom__ErasureRecord record = STRONGROOM__ERASURE_RECORD__INIT;
+    Strongroom__ErasureState record = STRONGROOM__ERASURE_STATE__INIT;
     Strongroom__SubjectPattern patterns[SR_SUBJECT_PATTERNS_MAX];
     Strongroom__SubjectPattern *list[SR_SUBJECT_PATTERNS_MAX];
     sr_check(import->pattern_count <= SR_SUBJECT_PATTERNS_MAX);
@@ -30,9 +30,9 @@ static void pack_record(const struct sr_import *import, struct sr_buf *out)
     }
     record.patterns = list;
     record.n_patterns = import->pattern_count;
-    size_t size = strongroom__erasure_record__get_packed_size(&record);
+    size_t size = strongroom__erasure_state__get_packed_size(&record);
     sr_buf_append_u32(out, (uint32_t)size);
-    strongroom__erasure_record__pack(&record, sr_buf_extend(out, size));
+    strongroom__erasure_state__pack(&record, sr_buf_extend(out, size));
 }
 
 int etcd_subjects_open(struct etcd_subjects *subjects, const struct sr_import *import,

@@ -43,12 +43,12 @@ static bool is_bcrypt(const char *hash)
     return strncmp(hash, "$2", 2) == 0;
 }
 
-static int write_switch(struct sr_bolt_writer *writer, const Strongroom__UsersRecord *record,
+static int write_switch(struct sr_bolt_writer *writer, const Strongroom__AuthState *record,
                         struct sr_err *err)
 {
     bool root_can_log_in = false;
     for (size_t i = 0; i < record->n_users; i++) {
-        const Strongroom__UserRecord *user = record->users[i];
+        const Strongroom__User *user = record->users[i];
         root_can_log_in |= strcmp(user->name, "root") == 0 && is_bcrypt(user->hash);
     }
     uint8_t enabled = record->enabled && root_can_log_in;
@@ -61,7 +61,7 @@ static int write_switch(struct sr_bolt_writer *writer, const Strongroom__UsersRe
                            : status;
 }
 
-static int write_role(struct sr_bolt_writer *writer, const Strongroom__RoleRecord *role,
+static int write_role(struct sr_bolt_writer *writer, const Strongroom__Role *role,
                       struct sr_err *err)
 {
     Authpb__Role theirs = AUTHPB__ROLE__INIT;
@@ -71,7 +71,7 @@ static int write_role(struct sr_bolt_writer *writer, const Strongroom__RoleRecor
     return add_message(writer, role->name, &theirs.base, err);
 }
 
-static int write_user(struct sr_bolt_writer *writer, const Strongroom__UserRecord *user,
+static int write_user(struct sr_bolt_writer *writer, const Strongroom__User *user,
                       struct sr_err *err)
 {
     Authpb__User theirs = AUTHPB__USER__INIT;
@@ -87,7 +87,7 @@ static int write_user(struct sr_bolt_writer *writer, const Strongroom__UserRecor
     return add_message(writer, user->name, &theirs.base, err);
 }
 
-static int write_record(struct sr_bolt_writer *writer, const Strongroom__UsersRecord *record,
+static int write_record(struct sr_bolt_writer *writer, const Strongroom__AuthState *record,
                         struct sr_err *err)
 {
     int status = record->epoch > 0 ? write_switch(writer, record, err) : SR_OK;
@@ -110,8 +110,8 @@ int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes record, stru
 {
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
-    const Strongroom__UsersRecord *ours = (const Strongroom__UsersRecord *)sr_message_unpack_known(
-        &strongroom__users_record__descriptor, &arena, record.data, record.size, err);
+    const Strongroom__AuthState *ours = (const Strongroom__AuthState *)sr_message_unpack_known(
+        &strongroom__auth_state__descriptor, &arena, record.data, record.size, err);
     int status = ours == NULL ? sr_err_prefix(err, "users") : write_record(writer, ours, err);
     sr_arena_close(&arena);
     return status;
@@ -121,14 +121,14 @@ int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes record, stru
 
 struct reading {
     struct sr_arena arena;
-    Strongroom__UsersRecord record;
+    Strongroom__AuthState record;
     struct sr_buf users; /* pointers, in the order of names */
     struct sr_buf roles;
 };
 
 static int read_switch(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
-    Strongroom__UsersRecord *record = &((struct reading *)arg)->record;
+    Strongroom__AuthState *record = &((struct reading *)arg)->record;
     if (sr_bytes_equal(key, sr_bytes_of(ENABLED)) && value.size == 1) {
         record->enabled = value.data[0] == 1;
     } else if (sr_bytes_equal(key, sr_bytes_of(REVISION)) && value.size == 8) {
@@ -186,12 +186,12 @@ static int read_role(void *arg, struct sr_bytes key, struct sr_bytes value, stru
     struct reading *reading = arg;
     Authpb__Role *theirs = (Authpb__Role *)sr_message_unpack(
         &authpb__role__descriptor, &reading->arena, value.data, value.size, err);
-    Strongroom__RoleRecord *role = allocate(reading, sizeof(*role));
+    Strongroom__Role *role = allocate(reading, sizeof(*role));
     char *name = text_of(reading, key);
     if (theirs == NULL || role == NULL || name == NULL) {
         return bad_entry("role", err);
     }
-    strongroom__role_record__init(role);
+    strongroom__role__init(role);
     role->name = name;
     role->n_permissions = theirs->n_keypermission;
     role->permissions = theirs->keypermission;
@@ -208,18 +208,18 @@ static int read_user(void *arg, struct sr_bytes key, struct sr_bytes value, stru
     struct reading *reading = arg;
     Authpb__User *theirs = (Authpb__User *)sr_message_unpack(
         &authpb__user__descriptor, &reading->arena, value.data, value.size, err);
-    Strongroom__UserRecord *user = allocate(reading, sizeof(*user));
+    Strongroom__User *user = allocate(reading, sizeof(*user));
     char *name = text_of(reading, key);
     char *hash = theirs == NULL ? NULL : text_of(reading, sr_bytes_from(theirs->password));
     if (user == NULL || name == NULL || hash == NULL) {
         return bad_entry("user", err);
     }
-    strongroom__user_record__init(user);
+    strongroom__user__init(user);
     user->name = name;
     user->hash = hash;
     user->n_roles = theirs->n_roles;
     user->roles = theirs->roles;
-    user->since = reading->record.revision;
+    user->password_revision = reading->record.revision;
     user->no_password = theirs->options != NULL && theirs->options->no_password;
     sr_buf_append(&reading->users, &user, sizeof(user));
     return check_name(key, sr_user_name_bytes_max(name, user->no_password), "user", err);
@@ -227,27 +227,27 @@ static int read_user(void *arg, struct sr_bytes key, struct sr_bytes value, stru
 
 static int pack_record(struct reading *reading, struct sr_buf *out, struct sr_err *err)
 {
-    Strongroom__UsersRecord *record = &reading->record;
+    Strongroom__AuthState *record = &reading->record;
     record->epoch = 1;
     record->n_users = reading->users.size / sizeof(*record->users);
-    record->users = (Strongroom__UserRecord **)(void *)reading->users.data;
+    record->users = (Strongroom__User **)(void *)reading->users.data;
     record->n_roles = reading->roles.size / sizeof(*record->roles);
-    record->roles = (Strongroom__RoleRecord **)(void *)reading->roles.data;
+    record->roles = (Strongroom__Role **)(void *)reading->roles.data;
     if (record->revision == 0) {
         return SR_OK;
     }
-    size_t size = strongroom__users_record__get_packed_size(record);
+    size_t size = strongroom__auth_state__get_packed_size(record);
     if (size > SR_USERS_BYTES_MAX) {
         return sr_err_set(err, SR_LIMIT, "users and roles take %zu bytes; the most here is %zu",
                           size, (size_t)SR_USERS_BYTES_MAX);
     }
-    (void)strongroom__users_record__pack(record, sr_buf_extend(out, size));
+    (void)strongroom__auth_state__pack(record, sr_buf_extend(out, size));
     return SR_OK;
 }
 
 int etcd_users_read(struct sr_bolt_reader *reader, struct sr_buf *out, struct sr_err *err)
 {
-    struct reading reading = {.record = STRONGROOM__USERS_RECORD__INIT};
+    struct reading reading = {.record = STRONGROOM__AUTH_STATE__INIT};
     sr_arena_init(&reading.arena, SR_APPLY_UNPACK_BYTES_MAX);
     int status = sr_bolt_reader_each(reader, "auth", read_switch, &reading, err);
     if (status == SR_OK) {

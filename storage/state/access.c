@@ -29,7 +29,7 @@ struct sr_access {
     struct sr_system_record *sessions_record;
     struct sr_arena users_arena;
     struct sr_arena sessions_arena;
-    const Strongroom__UsersRecord *users;
+    const Strongroom__AuthState *users;
     struct rights *rights; /* one for each user */
     size_t range_count;    /* of all users */
     struct sr_user_session *sessions;
@@ -72,8 +72,8 @@ static void take_users(struct sr_access *access, struct sr_system_record *system
     }
     sr_system_record_unref(access->users_record);
     access->users_record = sr_system_record_ref(system_record);
-    Strongroom__UsersRecord *record =
-        unpack_system_record(&access->users_arena, &strongroom__users_record__descriptor, system_record);
+    Strongroom__AuthState *record =
+        unpack_system_record(&access->users_arena, &strongroom__auth_state__descriptor, system_record);
     record->revision = system_record == NULL ? 1 : record->revision;
     access->users = record;
     access->rights = sr_calloc(record->n_users + 1, sizeof(access->rights[0]));
@@ -107,8 +107,8 @@ static void take_sessions(struct sr_access *access, struct sr_system_record *sys
 {
     struct sr_arena before = access->sessions_arena;
     access->sessions_arena = (struct sr_arena){0};
-    const Strongroom__SessionsRecord *record =
-        unpack_system_record(&access->sessions_arena, &strongroom__sessions_record__descriptor, system_record);
+    const Strongroom__SessionState *record =
+        unpack_system_record(&access->sessions_arena, &strongroom__session_state__descriptor, system_record);
     struct sr_user_session *sessions = sr_calloc(record->n_sessions + 1, sizeof(*sessions));
     struct sr_user_session **by_token =
         sr_calloc(record->n_sessions + 1, sizeof(struct sr_user_session *));
@@ -188,19 +188,19 @@ bool sr_access_catch_up(struct sr_access *access, struct sr_store *store)
 
 /* ---- Who ---- */
 
-const Strongroom__UsersRecord *sr_access_auth_state(const struct sr_access *access)
+const Strongroom__AuthState *sr_access_auth_state(const struct sr_access *access)
 {
     return access->users;
 }
 
-const Strongroom__UserRecord *sr_access_user(const struct sr_access *access, const char *name)
+const Strongroom__User *sr_access_user(const struct sr_access *access, const char *name)
 {
     bool found = false;
     size_t at = sr_users_find(access->users, name, &found);
     return found ? access->users->users[at] : NULL;
 }
 
-const Strongroom__RoleRecord *sr_access_role(const struct sr_access *access, const char *name)
+const Strongroom__Role *sr_access_role(const struct sr_access *access, const char *name)
 {
     bool found = false;
     size_t at = sr_users_find_role(access->users, name, &found);
@@ -248,16 +248,16 @@ bool sr_access_has_failed(const struct sr_access *access, const char *user)
 
 bool sr_access_is_locked(const struct sr_access *access, const char *user, uint64_t now_ms)
 {
-    const Strongroom__LoginRules *rules = access->users->rules;
+    const Strongroom__LoginPolicy *rules = access->users->policy;
     const Strongroom__FailedLogins *failed = find_failed(access, user);
-    return rules != NULL && rules->attempts_max > 0 && failed != NULL &&
-           failed->count >= rules->attempts_max &&
-           (now_ms < failed->last_ms || now_ms - failed->last_ms <= rules->lockout_ms);
+    return rules != NULL && rules->max_login_attempts > 0 && failed != NULL &&
+           failed->count >= rules->max_login_attempts &&
+           (now_ms < failed->last_ms || now_ms - failed->last_ms <= rules->lockout_duration_ms);
 }
 
 bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role)
 {
-    const Strongroom__UserRecord *record = sr_access_user(access, user);
+    const Strongroom__User *record = sr_access_user(access, user);
     bool found = false;
     if (record != NULL) {
         (void)sr_users_find_name(record->roles, record->n_roles, role, &found);
@@ -286,13 +286,13 @@ static bool gives(const Authpb__Permission *permission, enum sr_right right)
 
 /* How many permissions the roles of @user have, and how many bytes their keys take with one more
  * each. */
-static size_t count_permissions(const struct sr_access *access, const Strongroom__UserRecord *user,
+static size_t count_permissions(const struct sr_access *access, const Strongroom__User *user,
                                 size_t *ret_bytes)
 {
     size_t count = 0;
     *ret_bytes = 0;
     for (size_t i = 0; i < user->n_roles; i++) {
-        const Strongroom__RoleRecord *role = sr_access_role(access, user->roles[i]);
+        const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
         for (size_t k = 0; role != NULL && k < role->n_permissions; k++) {
             *ret_bytes += role->permissions[k]->key.len + 1;
             count++;
@@ -301,7 +301,7 @@ static size_t count_permissions(const struct sr_access *access, const Strongroom
     return count;
 }
 
-static void add_role(const Strongroom__RoleRecord *role, struct rights *rights, uint8_t **successor)
+static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_t **successor)
 {
     for (size_t i = 0; i < role->n_permissions; i++) {
         const Authpb__Permission *permission = role->permissions[i];
@@ -317,7 +317,7 @@ static void add_role(const Strongroom__RoleRecord *role, struct rights *rights, 
     }
 }
 
-static void join_ranges(struct sr_access *access, const Strongroom__UserRecord *user,
+static void join_ranges(struct sr_access *access, const Strongroom__User *user,
                         struct rights *rights)
 {
     size_t bytes = 0;
@@ -332,7 +332,7 @@ static void join_ranges(struct sr_access *access, const Strongroom__UserRecord *
     rights->of[SR_RIGHT_WRITE].list = sr_calloc(count + 1, sizeof(struct sr_key_range));
     uint8_t *successor = rights->successors;
     for (size_t i = 0; i < user->n_roles; i++) {
-        const Strongroom__RoleRecord *role = sr_access_role(access, user->roles[i]);
+        const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
         if (role != NULL) {
             add_role(role, rights, &successor);
         }

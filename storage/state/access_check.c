@@ -95,13 +95,13 @@ static bool is_login(const Strongroom__AuthChange *change)
     return change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
            change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN ||
            change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES ||
-           change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_RULES;
+           change->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
 }
 
 static bool is_for_administrators(const Strongroom__Command *command)
 {
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
-           command->operation_case == STRONGROOM__COMMAND__OPERATION_OFFSITE ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE ||
@@ -120,11 +120,11 @@ static bool is_for_clients(const Strongroom__Command *command)
 enum sr_api_error sr_access_identify(const struct sr_access *access,
                                      const Strongroom__Caller *caller)
 {
-    const Strongroom__UserRecord *user = sr_access_user(access, caller->user);
+    const Strongroom__User *user = sr_access_user(access, caller->user);
     if (caller->user[0] == 0) {
         return SR_API_USER_EMPTY;
     }
-    if (user == NULL || (caller->since != 0 && caller->since != user->since)) {
+    if (user == NULL || (caller->password_revision != 0 && caller->password_revision != user->password_revision)) {
         return SR_API_INVALID_TOKEN;
     }
     return SR_API_NONE;

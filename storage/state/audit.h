@@ -16,8 +16,8 @@
 uint64_t sr_store_audit_epoch(const struct sr_store *store);
 
 /* A copy of the record, which always has a policy. */
-Strongroom__V1__AuditRecord *sr_store_audit(struct sr_store *store);
-void sr_audit_state_free(Strongroom__V1__AuditRecord *state); /* NULL is fine */
+Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store);
+void sr_audit_state_free(Strongroom__V1__AuditState *state); /* NULL is fine */
 
 /* Whether @policy records all that @wanted does, and keeps it as long. */
 bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,

@@ -78,16 +78,16 @@ void sr_audit_before(struct sr_store *store)
 
 /* An entry for an incremental backup would make the next one due. Only full ones date an entry of
  * the catalogue. */
-static bool is_routine_backup(const Strongroom__OffsiteChange *change)
+static bool is_routine_backup(const Strongroom__BackupChange *change)
 {
     switch (change->change_case) {
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE:
-        return !change->complete->dates_entry;
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM:
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW:
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL:
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE:
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
+        return !change->complete->sets_entry_time;
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX:
         return true;
     default:
         return false;
@@ -101,11 +101,11 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK ||
                command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
-    case STRONGROOM__COMMAND__OPERATION_OFFSITE:
-        return is_routine_backup(command->offsite);
+    case STRONGROOM__COMMAND__OPERATION_BACKUP:
+        return is_routine_backup(command->backup);
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET &&
-               command->erasure->target->problem[0] != 0;
+               command->erasure->target->error[0] != 0;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE && !has_keys;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
@@ -117,7 +117,7 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     }
 }
 
-static void take_note(const Strongroom__V1__AuditNote *note, struct sr_bytes *fields)
+static void take_note(const Strongroom__V1__AuditEvent *note, struct sr_bytes *fields)
 {
     fields[SR_AUDIT_OPERATION] = sr_bytes_of(note->operation);
     fields[SR_AUDIT_USER] = sr_bytes_of(note->user);
@@ -205,8 +205,8 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     entry.fields[SR_AUDIT_SERIAL] = sr_read_bytes(&client, sr_read_u8(&client));
     entry.fields[SR_AUDIT_ADDRESS] = sr_read_bytes(&client, sr_reader_left(&client));
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT &&
-        command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE) {
-        take_note(command->audit->note, entry.fields);
+        command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
+        take_note(command->audit->event, entry.fields);
     } else {
         take_command(&audit->description, command, error, entry.fields);
     }

@@ -31,8 +31,8 @@ static int check_level(const struct sr_store *store, struct sr_err *err)
 
 int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
-    Strongroom__V1__AuditRecord *state =
-        strongroom__v1__audit_record__unpack(NULL, system_record->size, system_record->packed);
+    Strongroom__V1__AuditState *state =
+        strongroom__v1__audit_state__unpack(NULL, system_record->size, system_record->packed);
     bool is_valid = state != NULL && state->epoch > 0 && state->policy != NULL;
     if (is_valid) {
         system_record->epoch = state->epoch;
@@ -44,13 +44,13 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
                     : sr_err_set(err, SR_CORRUPT, "the audit record is malformed");
 }
 
-static Strongroom__V1__AuditRecord *unpack(const struct sr_system_record *system_record)
+static Strongroom__V1__AuditState *unpack(const struct sr_system_record *system_record)
 {
     static const uint8_t empty_policy[] = {0x12, 0};
-    Strongroom__V1__AuditRecord *state =
+    Strongroom__V1__AuditState *state =
         system_record != NULL
-            ? strongroom__v1__audit_record__unpack(NULL, system_record->size, system_record->packed)
-            : strongroom__v1__audit_record__unpack(NULL, sizeof(empty_policy), empty_policy);
+            ? strongroom__v1__audit_state__unpack(NULL, system_record->size, system_record->packed)
+            : strongroom__v1__audit_state__unpack(NULL, sizeof(empty_policy), empty_policy);
     sr_check(state != NULL);
     return state;
 }
@@ -60,17 +60,17 @@ uint64_t sr_store_audit_epoch(const struct sr_store *store)
     return atomic_load(&store->record_epochs[SR_SYSTEM_AUDIT]);
 }
 
-Strongroom__V1__AuditRecord *sr_store_audit(struct sr_store *store)
+Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store)
 {
     struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_AUDIT);
-    Strongroom__V1__AuditRecord *state = unpack(system_record);
+    Strongroom__V1__AuditState *state = unpack(system_record);
     sr_system_record_unref(system_record);
     return state;
 }
 
-void sr_audit_state_free(Strongroom__V1__AuditRecord *state)
+void sr_audit_state_free(Strongroom__V1__AuditState *state)
 {
-    strongroom__v1__audit_record__free_unpacked(state, NULL);
+    strongroom__v1__audit_state__free_unpacked(state, NULL);
 }
 
 const uint8_t *sr_audit_salt_key(struct sr_store *store)
@@ -78,7 +78,7 @@ const uint8_t *sr_audit_salt_key(struct sr_store *store)
     struct sr_auditing *audit = &store->applying->audit;
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
     if (system_record != NULL && system_record->epoch != audit->salt_epoch) {
-        Strongroom__V1__AuditRecord *state = unpack(system_record);
+        Strongroom__V1__AuditState *state = unpack(system_record);
         if (state->salt_key.len == sizeof(audit->salt_key)) {
             memcpy(audit->salt_key, state->salt_key.data, sizeof(audit->salt_key));
         }
@@ -88,7 +88,7 @@ const uint8_t *sr_audit_salt_key(struct sr_store *store)
     return audit->salt_key;
 }
 
-static int install(struct sr_store *store, Strongroom__V1__AuditRecord next, struct sr_err *err)
+static int install(struct sr_store *store, Strongroom__V1__AuditState next, struct sr_err *err)
 {
     next.epoch++;
     next.cluster_id = store->options.cluster_id;
@@ -102,9 +102,9 @@ static int install(struct sr_store *store, Strongroom__V1__AuditRecord next, str
 
 int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err)
 {
-    Strongroom__V1__AuditRecord *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
+    Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
     *ret_cluster_id = state->cluster_id;
-    Strongroom__V1__AuditRecord next = *state;
+    Strongroom__V1__AuditState next = *state;
     uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
     if (next.salt_key.len == 0) {
         sr_random_bytes(random, sizeof(random));
@@ -119,8 +119,8 @@ int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr
 
 static bool has_prefix(const Strongroom__V1__AuditPolicy *policy, const char *prefix)
 {
-    for (size_t i = 0; i < policy->n_reads; i++) {
-        if (strncmp(prefix, policy->reads[i], strlen(policy->reads[i])) == 0) {
+    for (size_t i = 0; i < policy->n_read_prefixes; i++) {
+        if (strncmp(prefix, policy->read_prefixes[i], strlen(policy->read_prefixes[i])) == 0) {
             return true;
         }
     }
@@ -131,15 +131,15 @@ bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
                               const Strongroom__V1__AuditPolicy *wanted)
 {
     bool includes = policy->enabled && policy->retention_ms >= wanted->retention_ms;
-    for (size_t i = 0; includes && i < wanted->n_reads; i++) {
-        includes = has_prefix(policy, wanted->reads[i]);
+    for (size_t i = 0; includes && i < wanted->n_read_prefixes; i++) {
+        includes = has_prefix(policy, wanted->read_prefixes[i]);
     }
     return includes || !wanted->enabled;
 }
 
 void sr_audit_report(struct sr_store *store, const Strongroom__V1__AuditPolicy *wanted)
 {
-    Strongroom__V1__AuditRecord *state = sr_store_audit(store);
+    Strongroom__V1__AuditState *state = sr_store_audit(store);
     sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
     sr_gauge_set(&store->metrics.audit_lacking, !sr_audit_policy_includes(state->policy, wanted));
@@ -155,26 +155,26 @@ static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__Aud
     policy->enabled = true;
     policy->retention_ms =
         more->retention_ms > policy->retention_ms ? more->retention_ms : policy->retention_ms;
-    for (size_t i = 0; i < more->n_reads; i++) {
-        if (policy->n_reads == SR_AUDIT_POLICY_READS_MAX ||
-            strlen(more->reads[i]) > SR_AUDIT_PREFIX_BYTES_MAX) {
+    for (size_t i = 0; i < more->n_read_prefixes; i++) {
+        if (policy->n_read_prefixes == SR_AUDIT_POLICY_READS_MAX ||
+            strlen(more->read_prefixes[i]) > SR_AUDIT_PREFIX_BYTES_MAX) {
             return false;
         }
-        if (!has_prefix(policy, more->reads[i])) {
-            policy->reads[policy->n_reads++] = more->reads[i];
+        if (!has_prefix(policy, more->read_prefixes[i])) {
+            policy->read_prefixes[policy->n_read_prefixes++] = more->read_prefixes[i];
         }
     }
     return true;
 }
 
-static int set_policy(struct sr_store *store, Strongroom__V1__AuditRecord next,
+static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
                       const Strongroom__V1__AuditPolicy *wanted, bool extends,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_auditing *audit = &store->applying->audit;
     char *reads[SR_AUDIT_POLICY_READS_MAX];
     Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
-    policy.reads = reads;
+    policy.read_prefixes = reads;
     if ((extends && !merge(&policy, next.policy)) || !merge(&policy, wanted)) {
         *ret_error = SR_API_REQUEST_TOO_LARGE;
     }
@@ -199,22 +199,22 @@ static int set_policy(struct sr_store *store, Strongroom__V1__AuditRecord next,
 static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNING_BYTES])
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_CATALOG];
-    Strongroom__OffsiteRecord *state =
-        system_record == NULL ? NULL : strongroom__offsite_record__unpack(NULL, system_record->size, system_record->packed);
+    Strongroom__BackupCatalog *state =
+        system_record == NULL ? NULL : strongroom__backup_catalog__unpack(NULL, system_record->size, system_record->packed);
     bool is = state != NULL &&
               sr_bytes_equal((struct sr_bytes){state->public_key.data, state->public_key.len},
                              (struct sr_bytes){key, SR_SIGNING_BYTES});
-    strongroom__offsite_record__free_unpacked(state, NULL);
+    strongroom__backup_catalog__free_unpacked(state, NULL);
     return is;
 }
 
 static bool is_alone(const struct sr_store *store)
 {
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    Strongroom__ClusterRecord *state =
-        system_record == NULL ? NULL : strongroom__cluster_record__unpack(NULL, system_record->size, system_record->packed);
+    Strongroom__Membership *state =
+        system_record == NULL ? NULL : strongroom__membership__unpack(NULL, system_record->size, system_record->packed);
     bool is = state != NULL && state->n_members == 1;
-    strongroom__cluster_record__free_unpacked(state, NULL);
+    strongroom__membership__free_unpacked(state, NULL);
     return is;
 }
 
@@ -233,7 +233,7 @@ static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link,
 }
 
 /* How many groups of moved entries end at or before the entry @number. */
-static size_t count_moved(const Strongroom__V1__AuditRecord *state, uint64_t number)
+static size_t count_moved(const Strongroom__V1__AuditState *state, uint64_t number)
 {
     size_t count = 0;
     while (count < state->n_moved && state->moved[count]->number <= number) {
@@ -242,7 +242,7 @@ static size_t count_moved(const Strongroom__V1__AuditRecord *state, uint64_t num
     return count;
 }
 
-static bool ends_moved(const Strongroom__V1__AuditRecord *state, const struct sr_audit_link *link)
+static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_audit_link *link)
 {
     size_t count = count_moved(state, link->number);
     const Strongroom__V1__AuditMoved *last = count > 0 ? state->moved[count - 1] : NULL;
@@ -253,7 +253,7 @@ static bool ends_moved(const Strongroom__V1__AuditRecord *state, const struct sr
 
 /* One wrong clock must not wipe out the log. So the first member only says what has expired, and a
  * second one prunes. */
-static int prune(struct sr_store *store, Strongroom__V1__AuditRecord next,
+static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
                  const Strongroom__V1__AuditPrune *wanted, const struct sr_audit_mark *mark,
                  struct sr_err *err)
 {
@@ -266,18 +266,18 @@ static int prune(struct sr_store *store, Strongroom__V1__AuditRecord next,
     store->applying->audit.is_silent = false;
     if (mark->base.number >= store->apply.audit.base.number) {
         store->apply.audit.base = mark->base;
-        next.mark = wanted->mark;
+        next.prune_record = wanted->prune_record;
     }
     size_t expired_groups = count_moved(&next, mark->base.number);
     next.n_moved -= expired_groups;
     next.moved = next.n_moved > 0 ? next.moved + expired_groups : NULL;
-    next.expiry_mark = wanted->mark;
+    next.expiry_record = wanted->prune_record;
     next.expired = 0;
     return install(store, next, err);
 }
 
 /* A move depends on no clock and loses no entry, so one member decides it. */
-static int move(struct sr_store *store, Strongroom__V1__AuditRecord next,
+static int move(struct sr_store *store, Strongroom__V1__AuditState next,
                 const Strongroom__V1__AuditPrune *wanted, struct sr_audit_mark *mark,
                 struct sr_err *err)
 {
@@ -303,21 +303,21 @@ static int move(struct sr_store *store, Strongroom__V1__AuditRecord next,
     groups[count] = &group;
     next.moved = groups;
     next.n_moved = count + 1;
-    next.mark = wanted->mark;
+    next.prune_record = wanted->prune_record;
     store->apply.audit.base = mark->base;
     store->applying->audit.is_silent = false;
     return install(store, next, err);
 }
 
 /* Prune or move. A mark that is invalid or outdated changes nothing. */
-static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditRecord *state,
+static int apply_mark(struct sr_store *store, const Strongroom__V1__AuditState *state,
                       const Strongroom__V1__AuditPrune *wanted, bool is_move, struct sr_err *err)
 {
     struct sr_auditing *audit = &store->applying->audit;
     struct sr_audit_mark mark;
     int status = SR_OK;
     bool is_valid = state->policy->enabled &&
-                    sr_audit_mark_open(wanted->mark, &mark, err) == SR_OK &&
+                    sr_audit_mark_open(wanted->prune_record, &mark, err) == SR_OK &&
                     is_our_key(store, mark.signer);
     if (is_valid && mark.base.number > store->apply.audit.base.number) {
         status = is_on_chain(store, &mark.base, &is_valid, err);
@@ -337,21 +337,21 @@ int sr_audit_change(struct sr_store *store, const Strongroom__V1__AuditChange *c
                     enum sr_api_error *ret_error, struct sr_err *err)
 {
     int status = check_level(store, err);
-    if (status != SR_OK || change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE) {
+    if (status != SR_OK || change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
         return status;
     }
-    Strongroom__V1__AuditRecord *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
+    Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
     if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
         status = apply_mark(store, state, change->prune, false, err);
     } else if (change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
         status = apply_mark(store, state, change->move, true, err);
     } else {
         bool extends = change->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
-        Strongroom__V1__AuditRecord next = *state;
+        Strongroom__V1__AuditState next = *state;
         if (next.salt_key.len == 0 && change->random.len == SR_AUDIT_SALT_KEY_BYTES) {
             next.salt_key = change->random;
         }
-        status = set_policy(store, next, extends ? change->extend : change->adopt, extends,
+        status = set_policy(store, next, extends ? change->extend : change->replace, extends,
                             ret_error, err);
     }
     sr_audit_state_free(state);

@@ -15,12 +15,12 @@
 /* ---- Proofs ---- */
 
 struct builder {
-    Strongroom__V1__AuditProof said;
+    Strongroom__V1__AuditCheckpoint said;
     struct sr_audit_link found[SR_AUDIT_LINKS_MAX];
     Strongroom__V1__AuditLink links[SR_AUDIT_LINKS_MAX];
     Strongroom__V1__AuditLink *link_list[SR_AUDIT_LINKS_MAX];
-    Strongroom__FormerKey former[SR_BACKUP_RETIRED_KEYS_MAX];
-    Strongroom__FormerKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__RetiredKey former[SR_BACKUP_RETIRED_KEYS_MAX];
+    Strongroom__RetiredKey *former_list[SR_BACKUP_RETIRED_KEYS_MAX];
 };
 
 /* The head alone shows that a chain was written anew. Links at even distances show from where. */
@@ -52,30 +52,30 @@ static int sign_proof(struct sr_store *store, struct builder *builder, struct sr
                       struct sr_err *err)
 {
     struct sr_backup_secret *secret = NULL;
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     int status = sr_store_backup_secret(store, &secret, err);
     status = status == SR_OK ? sr_store_catalog(store, &record, err) : status;
-    builder->said.former_keys = builder->former_list;
+    builder->said.retired_keys = builder->former_list;
     for (size_t i = 0;
-         status == SR_OK && i < record->n_former &&
-         memcmp(record->former[i]->public_key.data, secret->public_key, SR_SIGNING_BYTES) != 0;
+         status == SR_OK && i < record->n_retired_keys &&
+         memcmp(record->retired_keys[i]->public_key.data, secret->public_key, SR_SIGNING_BYTES) != 0;
          i++) {
-        strongroom__former_key__init(&builder->former[i]);
-        builder->former[i].public_key = record->former[i]->public_key;
-        builder->former[i].signature = record->former[i]->signature;
-        builder->former_list[builder->said.n_former_keys++] = &builder->former[i];
+        strongroom__retired_key__init(&builder->former[i]);
+        builder->former[i].public_key = record->retired_keys[i]->public_key;
+        builder->former[i].signature = record->retired_keys[i]->signature;
+        builder->former_list[builder->said.n_retired_keys++] = &builder->former[i];
     }
     status = status == SR_OK ? sr_audit_proof_sign(&builder->said, secret->signing_seed, out, err)
                              : status;
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
     return status;
 }
 
 int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, struct sr_err *err)
 {
-    struct builder builder = {.said = STRONGROOM__V1__AUDIT_PROOF__INIT};
-    Strongroom__V1__AuditRecord *record = sr_store_audit(store);
+    struct builder builder = {.said = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT};
+    Strongroom__V1__AuditState *record = sr_store_audit(store);
     struct sr_view *view = NULL;
     int status = sr_view_open(store, &view, err);
     if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
@@ -87,8 +87,8 @@ int sr_audit_prove(struct sr_store *store, uint64_t now_ms, struct sr_buf *out, 
         builder.said.cluster_id = store->options.cluster_id;
         builder.said.member_id = store->options.member_id;
         builder.said.time_ms = now_ms;
-        builder.said.mark = record->mark;
-        builder.said.expiry_mark = record->expiry_mark;
+        builder.said.prune_record = record->prune_record;
+        builder.said.expiry_record = record->expiry_record;
         status = sign_proof(store, &builder, out, err);
     }
     sr_audit_state_free(record);
@@ -131,7 +131,7 @@ static int find_expired(struct sr_view *view, uint64_t now_ms, uint64_t before_m
 }
 
 /* The same for entries that were moved. */
-static void find_expired_moved(const Strongroom__V1__AuditRecord *record, uint64_t now_ms,
+static void find_expired_moved(const Strongroom__V1__AuditState *record, uint64_t now_ms,
                                uint64_t before_ms, uint64_t until_max, struct sr_audit_link *ret)
 {
     for (size_t i = 0; i < record->n_moved; i++) {
@@ -149,7 +149,7 @@ static void find_expired_moved(const Strongroom__V1__AuditRecord *record, uint64
 }
 
 /* Moved entries expire first, unless a wrong clock has dated all of them in the future. */
-static bool waits_for_moved(const Strongroom__V1__AuditRecord *record, uint64_t now_ms)
+static bool waits_for_moved(const Strongroom__V1__AuditState *record, uint64_t now_ms)
 {
     bool waits = false;
     for (size_t i = 0; i < record->n_moved; i++) {
@@ -169,7 +169,7 @@ int sr_audit_mark_expired(struct sr_store *store, uint64_t now_ms, uint64_t rete
         return SR_OK;
     }
     int status = sr_view_open(store, &view, err);
-    Strongroom__V1__AuditRecord *record = sr_store_audit(store); /* not older than the view */
+    Strongroom__V1__AuditState *record = sr_store_audit(store); /* not older than the view */
     if (waits_for_moved(record, now_ms)) {
         find_expired_moved(record, now_ms, now_ms - retention_ms, until_max, &base);
     } else if (status == SR_OK) {

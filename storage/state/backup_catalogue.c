@@ -13,14 +13,14 @@ static uint64_t last_tested(const struct sr_catalog_builder *builder, const char
 {
     uint64_t sequence = 0;
     for (size_t i = 0; i < builder->catalog.n_entry; i++) {
-        if (builder->entries[i]->proven && strcmp(builder->entries[i]->target, target) == 0) {
+        if (builder->entries[i]->test_passed && strcmp(builder->entries[i]->target, target) == 0) {
             sequence = builder->entries[i]->sequence; /* they are in order */
         }
     }
     return sequence;
 }
 
-static bool is_listed(const Strongroom__OffsitePrune *prune, uint64_t sequence)
+static bool is_listed(const Strongroom__BackupPrune *prune, uint64_t sequence)
 {
     for (size_t i = 0; i < prune->n_sequence; i++) {
         if (prune->sequence[i] == sequence) {
@@ -30,7 +30,7 @@ static bool is_listed(const Strongroom__OffsitePrune *prune, uint64_t sequence)
     return false;
 }
 
-static void prune_entries(struct sr_catalog_builder *builder, const Strongroom__OffsitePrune *prune)
+static void prune_entries(struct sr_catalog_builder *builder, const Strongroom__BackupPrune *prune)
 {
     size_t kept = 0;
     for (size_t i = 0; i < builder->catalog.n_entry; i++) {
@@ -49,44 +49,44 @@ static uint64_t saturating_sub(uint64_t from, uint64_t by)
     return from > by ? from - by : 0;
 }
 
-static void prune_incrementals(struct sr_catalog_builder *builder, const Strongroom__OffsitePrune *prune)
+static void prune_incrementals(struct sr_catalog_builder *builder, const Strongroom__BackupPrune *prune)
 {
-    Strongroom__OffsiteChain *chain = &builder->chain;
+    Strongroom__BackupChain *chain = &builder->chain;
     if (!sr_backup_edit_chain(builder, prune->target, SR_ARCHIVE_INCREMENTAL) ||
-        chain->oldest_sequence == 0 || prune->changes_before <= chain->oldest_sequence) {
+        chain->oldest_sequence == 0 || prune->incremental_before <= chain->oldest_sequence) {
         return;
     }
-    if (prune->changes_before > chain->last_sequence) {
+    if (prune->incremental_before > chain->last_sequence) {
         chain->oldest_sequence = 0; /* none is left */
         chain->objects = 0;
         chain->bytes = 0;
     } else {
-        chain->oldest_sequence = prune->changes_before;
-        chain->objects = saturating_sub(chain->objects, prune->changes_objects);
-        chain->bytes = saturating_sub(chain->bytes, prune->changes_bytes);
+        chain->oldest_sequence = prune->incremental_before;
+        chain->objects = saturating_sub(chain->objects, prune->incremental_objects);
+        chain->bytes = saturating_sub(chain->bytes, prune->incremental_bytes);
     }
-    if (chain->since_revision != 0 && prune->changes_until > chain->since_revision) {
-        chain->since_revision = prune->changes_until;
+    if (chain->since_revision != 0 && prune->incremental_until > chain->since_revision) {
+        chain->since_revision = prune->incremental_until;
     }
     builder->changed = true;
 }
 
 enum sr_api_error sr_backup_prune(struct sr_catalog_builder *builder,
-                                  const Strongroom__OffsitePrune *prune)
+                                  const Strongroom__BackupPrune *prune)
 {
     uint64_t tested = last_tested(builder, prune->target);
     if (tested != 0 && is_listed(prune, tested)) {
         return SR_API_BACKUP_INVALID;
     }
     prune_entries(builder, prune);
-    if (prune->changes_before > 0) {
+    if (prune->incremental_before > 0) {
         prune_incrementals(builder, prune);
     }
     return SR_API_NONE;
 }
 
 enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
-                                   const Strongroom__OffsiteProven *tested)
+                                   const Strongroom__BackupRestoreTest *tested)
 {
     size_t at = sr_backup_entry_position(builder, tested->target, tested->sequence);
     if (at == builder->catalog.n_entry || strcmp(builder->entries[at]->target, tested->target) != 0 ||
@@ -96,29 +96,29 @@ enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
                tested->archive_id.len) != 0) {
         return SR_API_BACKUP_NOT_FOUND;
     }
-    if (tested->now_ms == 0 || tested->good != (tested->reason[0] == 0)) {
+    if (tested->now_ms == 0 || tested->success != (tested->reason[0] == 0)) {
         return SR_API_BACKUP_INVALID;
     }
     builder->entry = *builder->entries[at];
     builder->entries[at] = &builder->entry;
-    builder->entry.drilled_ms = tested->now_ms;
-    builder->entry.drill_duration_ms = tested->duration_ms;
-    builder->entry.proven = tested->good;
-    builder->entry.drill_failure = sr_backup_copy_reason(builder, tested->reason);
+    builder->entry.tested_ms = tested->now_ms;
+    builder->entry.test_duration_ms = tested->duration_ms;
+    builder->entry.test_passed = tested->success;
+    builder->entry.test_failure = sr_backup_copy_reason(builder, tested->reason);
     builder->changed = true;
     return SR_API_NONE;
 }
 
 enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
-                                    const Strongroom__OffsiteMissing *missing)
+                                    const Strongroom__BackupMissing *missing)
 {
     if (missing->sequence == 0) {
-        Strongroom__OffsiteChain *chain = &builder->chain;
+        Strongroom__BackupChain *chain = &builder->chain;
         if (!sr_backup_edit_chain(builder, missing->target, SR_ARCHIVE_INCREMENTAL)) {
             return SR_API_BACKUP_NOT_FOUND;
         }
-        builder->changed = missing->changes_until > chain->since_revision;
-        chain->since_revision = builder->changed ? missing->changes_until : chain->since_revision;
+        builder->changed = missing->incremental_until > chain->since_revision;
+        chain->since_revision = builder->changed ? missing->incremental_until : chain->since_revision;
         return SR_API_NONE;
     }
     size_t at = sr_backup_entry_position(builder, missing->target, missing->sequence);
@@ -138,9 +138,9 @@ enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
 /* The sequence numbers of a forgotten target are never used again, as its objects may still
  * exist. */
 enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
-                                   const Strongroom__OffsiteForget *removal)
+                                   const Strongroom__BackupRemoveTarget *removal)
 {
-    Strongroom__OffsiteRecord *catalog = &builder->catalog;
+    Strongroom__BackupCatalog *catalog = &builder->catalog;
     size_t claims = 0;
     size_t chains = 0;
     size_t entries = 0;
@@ -150,11 +150,11 @@ enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
         }
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__OffsiteChain *chain = builder->chains[i];
+        const Strongroom__BackupChain *chain = builder->chains[i];
         if (strcmp(chain->target, removal->target) != 0) {
             builder->chains[chains++] = builder->chains[i];
-        } else if (chain->claimed_sequence > catalog->forgotten_sequence) {
-            catalog->forgotten_sequence = chain->claimed_sequence;
+        } else if (chain->claimed_sequence > catalog->removed_sequence) {
+            catalog->removed_sequence = chain->claimed_sequence;
         }
     }
     for (size_t i = 0; i < catalog->n_entry; i++) {

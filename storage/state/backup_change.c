@@ -86,10 +86,10 @@ static void add_chain(struct sr_catalog_builder *builder, char *target, uint32_t
     sr_check(builder->catalog.n_chain < SR_BACKUP_CHAINS_MAX);
     memmove(&builder->chains[at + 1], &builder->chains[at],
             (builder->catalog.n_chain - at) * sizeof(builder->chains[0]));
-    strongroom__offsite_chain__init(&builder->chain);
+    strongroom__backup_chain__init(&builder->chain);
     builder->chain.target = target;
     builder->chain.kind = kind;
-    builder->chain.claimed_sequence = builder->catalog.forgotten_sequence;
+    builder->chain.claimed_sequence = builder->catalog.removed_sequence;
     builder->chains[at] = &builder->chain;
     builder->catalog.n_chain++;
 }
@@ -103,24 +103,24 @@ static void record_failure(struct sr_catalog_builder *builder, uint64_t now_ms, 
     builder->chain.failure = reason;
 }
 
-static void fill_claim(struct sr_catalog_builder *builder, const Strongroom__OffsiteClaimChange *request)
+static void fill_claim(struct sr_catalog_builder *builder, const Strongroom__BackupClaimChange *request)
 {
-    strongroom__offsite_claim__init(&builder->claim);
+    strongroom__backup_claim__init(&builder->claim);
     builder->claim.target = request->target;
     builder->claim.kind = request->kind;
     builder->claim.number = ++builder->catalog.claims;
     builder->claim.member_id = request->member_id;
     builder->claim.token = request->token;
     builder->claim.sequence = ++builder->chain.claimed_sequence;
-    builder->claim.begun_ms = request->now_ms;
+    builder->claim.started_ms = request->now_ms;
     builder->changed = true;
 }
 
 static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at,
-                                   const Strongroom__OffsiteClaimChange *request)
+                                   const Strongroom__BackupClaimChange *request)
 {
     static const char reason[] = "the member that shipped went away";
-    const Strongroom__OffsiteClaim *before = builder->claims[at];
+    const Strongroom__BackupClaim *before = builder->claims[at];
     if (before->member_id == request->member_id && before->token == request->token) {
         return SR_API_NONE; /* the same proposal, repeated */
     }
@@ -138,7 +138,7 @@ static enum sr_api_error take_over(struct sr_catalog_builder *builder, size_t at
 }
 
 static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
-                                      const Strongroom__OffsiteClaimChange *request)
+                                      const Strongroom__BackupClaimChange *request)
 {
     if (!is_valid_target(request->target) || !is_valid_kind(request->kind) || request->member_id == 0) {
         return SR_API_BACKUP_INVALID;
@@ -169,7 +169,7 @@ static enum sr_api_error apply_claim(struct sr_catalog_builder *builder,
 }
 
 static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
-                                      const Strongroom__OffsiteRenew *renew)
+                                      const Strongroom__BackupRenew *renew)
 {
     size_t at = find_claim(builder, renew->number);
     if (at == builder->catalog.n_claim) {
@@ -183,7 +183,7 @@ static enum sr_api_error apply_renew(struct sr_catalog_builder *builder,
 
 /* Set the place of a chain. Only before its first backup: later the place never changes. */
 static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
-                                      const Strongroom__OffsitePlace *prefix)
+                                      const Strongroom__BackupSetPrefix *prefix)
 {
     size_t at = find_claim(builder, prefix->number);
     if (at == builder->catalog.n_claim) {
@@ -192,10 +192,10 @@ static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
     edit_claim(builder, at);
     if (!sr_backup_edit_chain(builder, builder->claim.target, builder->claim.kind) ||
         builder->chain.last_sequence != 0 || prefix->after_sequence == UINT64_MAX ||
-        prefix->place == 0) {
+        prefix->prefix_id == 0) {
         return SR_API_BACKUP_INVALID;
     }
-    builder->chain.place = prefix->place;
+    builder->chain.prefix_id = prefix->prefix_id;
     builder->chain.first_sequence = prefix->after_sequence;
     if (prefix->after_sequence >= builder->claim.sequence) {
         builder->chain.claimed_sequence = prefix->after_sequence + 1;
@@ -207,14 +207,14 @@ static enum sr_api_error apply_prefix(struct sr_catalog_builder *builder,
 
 /* ---- Backups ---- */
 
-static void add_entry(struct sr_catalog_builder *builder, const Strongroom__OffsiteComplete *completion)
+static void add_entry(struct sr_catalog_builder *builder, const Strongroom__BackupComplete *completion)
 {
-    const Strongroom__OffsiteClaim *claim = &builder->claim;
+    const Strongroom__BackupClaim *claim = &builder->claim;
     size_t at = sr_backup_entry_position(builder, claim->target, claim->sequence);
     sr_check(builder->catalog.n_entry < SR_BACKUP_ENTRIES_MAX);
     memmove(&builder->entries[at + 1], &builder->entries[at],
             (builder->catalog.n_entry - at) * sizeof(builder->entries[0]));
-    strongroom__offsite_entry__init(&builder->entry);
+    strongroom__backup_entry__init(&builder->entry);
     builder->entry.target = claim->target;
     builder->entry.sequence = claim->sequence;
     builder->entry.member_id = claim->member_id;
@@ -223,9 +223,9 @@ static void add_entry(struct sr_catalog_builder *builder, const Strongroom__Offs
     builder->entry.revision = completion->until_revision;
     builder->entry.index = completion->index;
     builder->entry.size = completion->size;
-    builder->entry.begun_ms = claim->begun_ms;
-    builder->entry.ended_ms = completion->ended_ms;
-    builder->entry.newest_change_ms = completion->dates_entry ? completion->newest_change_ms : 0;
+    builder->entry.started_ms = claim->started_ms;
+    builder->entry.finished_ms = completion->finished_ms;
+    builder->entry.newest_change_ms = completion->sets_entry_time ? completion->newest_change_ms : 0;
     builder->entry.locked_until_ms = completion->locked_until_ms;
     builder->entry.state_hash = completion->state_hash;
     builder->entries[at] = &builder->entry;
@@ -235,7 +235,7 @@ static void add_entry(struct sr_catalog_builder *builder, const Strongroom__Offs
 /* Remember since when backups are sealed for the current recovery keys. Whoever has only these keys
  * needs a snapshot from keys_since or later: the changes after an older one are partly sealed for
  * the old keys. If no keys were known before, they are taken to be the same. */
-static void record_recovery_keys(Strongroom__OffsiteChain *chain, const ProtobufCBinaryData *keys)
+static void record_recovery_keys(Strongroom__BackupChain *chain, const ProtobufCBinaryData *keys)
 {
     bool same = chain->keys.len == keys->len &&
                 (keys->len == 0 || memcmp(chain->keys.data, keys->data, keys->len) == 0);
@@ -245,16 +245,16 @@ static void record_recovery_keys(Strongroom__OffsiteChain *chain, const Protobuf
     }
 }
 
-static void advance_chain(struct sr_catalog_builder *builder, const Strongroom__OffsiteComplete *completion)
+static void advance_chain(struct sr_catalog_builder *builder, const Strongroom__BackupComplete *completion)
 {
-    Strongroom__OffsiteChain *chain = &builder->chain;
+    Strongroom__BackupChain *chain = &builder->chain;
     record_recovery_keys(chain, &completion->keys);
     int64_t before = chain->until_revision;
     chain->last_sequence = builder->claim.sequence;
     chain->last_manifest_sha256 = completion->manifest_sha256;
     chain->until_revision = completion->until_revision;
     chain->audit_until = completion->audit_until;
-    chain->ended_ms = completion->ended_ms;
+    chain->finished_ms = completion->finished_ms;
     chain->newest_change_ms = completion->newest_change_ms;
     chain->completed++;
     chain->failure = empty_string();
@@ -269,7 +269,7 @@ static void advance_chain(struct sr_catalog_builder *builder, const Strongroom__
     }
 }
 
-static bool is_valid_completion(const Strongroom__OffsiteComplete *completion)
+static bool is_valid_completion(const Strongroom__BackupComplete *completion)
 {
     return completion->archive_id.len == SR_ARCHIVE_ID_BYTES &&
            completion->manifest_sha256.len == SR_SHA256_BYTES && completion->until_revision >= 1 &&
@@ -281,8 +281,8 @@ static bool is_valid_completion(const Strongroom__OffsiteComplete *completion)
 /* Whether the chain already contains @completion. Then a member has repeated its proposal, as it did not
  * hear of the first result. With go_on the claim still exists, but it has moved on to the next
  * sequence, which is not the one of @completion. */
-static bool is_duplicate(const Strongroom__OffsiteChain *chain,
-                        const Strongroom__OffsiteComplete *completion)
+static bool is_duplicate(const Strongroom__BackupChain *chain,
+                        const Strongroom__BackupComplete *completion)
 {
     return chain->last_manifest_sha256.len == completion->manifest_sha256.len &&
            memcmp(chain->last_manifest_sha256.data, completion->manifest_sha256.data,
@@ -290,7 +290,7 @@ static bool is_duplicate(const Strongroom__OffsiteChain *chain,
 }
 
 static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
-                                         const Strongroom__OffsiteComplete *completion)
+                                         const Strongroom__BackupComplete *completion)
 {
     size_t at = find_claim(builder, completion->number);
     if (at == builder->catalog.n_claim) {
@@ -313,9 +313,9 @@ static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
         add_entry(builder, completion);
     }
     advance_chain(builder, completion);
-    if (completion->go_on) {
+    if (completion->keep_claim) {
         builder->claim.sequence = ++builder->chain.claimed_sequence;
-        builder->claim.begun_ms = completion->ended_ms;
+        builder->claim.started_ms = completion->finished_ms;
         builder->claim.renewals++;
     } else {
         drop_claim(builder, at);
@@ -325,7 +325,7 @@ static enum sr_api_error apply_complete(struct sr_catalog_builder *builder,
 }
 
 static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
-                                     const Strongroom__OffsiteFail *fail)
+                                     const Strongroom__BackupFail *fail)
 {
     size_t at = find_claim(builder, fail->number);
     if (at == builder->catalog.n_claim) {
@@ -344,34 +344,34 @@ static enum sr_api_error apply_fail(struct sr_catalog_builder *builder,
 /* ---- All of it ---- */
 
 static enum sr_api_error apply_to_builder(struct sr_catalog_builder *builder,
-                                      const Strongroom__OffsiteChange *command)
+                                      const Strongroom__BackupChange *command)
 {
     switch (command->change_case) {
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
         return apply_claim(builder, command->claim);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:
         return apply_renew(builder, command->renew);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
         return apply_complete(builder, command->complete);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:
         return apply_fail(builder, command->fail);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE:
         return sr_backup_prune(builder, command->prune);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN:
-        return sr_backup_set_test_result(builder, command->proven);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET:
-        return sr_backup_remove_target(builder, command->forget);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST:
+        return sr_backup_set_test_result(builder, command->restore_test);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET:
+        return sr_backup_remove_target(builder, command->remove_target);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING:
         return sr_backup_set_missing(builder, command->missing);
-    case STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE:
-        return apply_prefix(builder, command->place);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX:
+        return apply_prefix(builder, command->set_prefix);
     default:
         return SR_API_BACKUP_INVALID;
     }
 }
 
-enum sr_api_error sr_backup_execute(const Strongroom__OffsiteRecord *catalog,
-                                   const Strongroom__OffsiteChange *command,
+enum sr_api_error sr_backup_execute(const Strongroom__BackupCatalog *catalog,
+                                   const Strongroom__BackupChange *command,
                                    struct sr_buf *ret_packed)
 {
     sr_check(ret_packed->size == 0);
@@ -380,8 +380,8 @@ enum sr_api_error sr_backup_execute(const Strongroom__OffsiteRecord *catalog,
     enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
         builder.catalog.epoch++;
-        size_t size = strongroom__offsite_record__get_packed_size(&builder.catalog);
-        (void)strongroom__offsite_record__pack(&builder.catalog, sr_buf_extend(ret_packed, size));
+        size_t size = strongroom__backup_catalog__get_packed_size(&builder.catalog);
+        (void)strongroom__backup_catalog__pack(&builder.catalog, sr_buf_extend(ret_packed, size));
     }
     return error;
 }

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "storage/state/backup_change.h"
 
-void sr_catalog_builder_init(struct sr_catalog_builder *builder, const Strongroom__OffsiteRecord *catalog)
+void sr_catalog_builder_init(struct sr_catalog_builder *builder, const Strongroom__BackupCatalog *catalog)
 {
     sr_check(sr_backup_catalog_is_valid(catalog));
     builder->catalog = *catalog;

@@ -17,19 +17,19 @@
 #define SR_BACKUP_CHAINS_MAX ((size_t)2 * SR_BACKUP_TARGETS_MAX) /* one for each kind */
 
 struct sr_catalog_builder {
-    Strongroom__OffsiteRecord catalog;
-    Strongroom__OffsiteClaim *claims[SR_BACKUP_CHAINS_MAX];
-    Strongroom__OffsiteChain *chains[SR_BACKUP_CHAINS_MAX];
-    Strongroom__OffsiteEntry *entries[SR_BACKUP_ENTRIES_MAX];
-    Strongroom__OffsiteClaim claim; /* the new version of the claim, chain or entry that changes */
-    Strongroom__OffsiteChain chain;
-    Strongroom__OffsiteEntry entry;
+    Strongroom__BackupCatalog catalog;
+    Strongroom__BackupClaim *claims[SR_BACKUP_CHAINS_MAX];
+    Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
+    Strongroom__BackupEntry *entries[SR_BACKUP_ENTRIES_MAX];
+    Strongroom__BackupClaim claim; /* the new version of the claim, chain or entry that changes */
+    Strongroom__BackupChain chain;
+    Strongroom__BackupEntry entry;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 1];
     bool changed;
 };
 
 /* @catalog must outlive @builder, and be within its bounds. */
-void sr_catalog_builder_init(struct sr_catalog_builder *builder, const Strongroom__OffsiteRecord *catalog);
+void sr_catalog_builder_init(struct sr_catalog_builder *builder, const Strongroom__BackupCatalog *catalog);
 
 /* By target, then by kind. */
 int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint32_t other_kind);
@@ -49,16 +49,16 @@ char *sr_backup_copy_reason(struct sr_catalog_builder *builder, const char *reas
 /* If the times in @completion contradict those of earlier backups, remember that (backup_window.c).
  * @builder must already have the claim, but not yet the results of @completion. */
 void sr_backup_compare_clocks(struct sr_catalog_builder *builder,
-                              const Strongroom__OffsiteComplete *completion);
+                              const Strongroom__BackupComplete *completion);
 
 /* Changes of the catalogue (backup_catalogue.c). */
 enum sr_api_error sr_backup_prune(struct sr_catalog_builder *builder,
-                                  const Strongroom__OffsitePrune *prune);
+                                  const Strongroom__BackupPrune *prune);
 enum sr_api_error sr_backup_set_test_result(struct sr_catalog_builder *builder,
-                                   const Strongroom__OffsiteProven *tested);
+                                   const Strongroom__BackupRestoreTest *tested);
 enum sr_api_error sr_backup_set_missing(struct sr_catalog_builder *builder,
-                                    const Strongroom__OffsiteMissing *missing);
+                                    const Strongroom__BackupMissing *missing);
 enum sr_api_error sr_backup_remove_target(struct sr_catalog_builder *builder,
-                                   const Strongroom__OffsiteForget *removal);
+                                   const Strongroom__BackupRemoveTarget *removal);
 
 #endif

@@ -30,14 +30,14 @@ static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], s
     return status;
 }
 
-static Strongroom__OffsiteRecord *unpack_catalog(const struct sr_system_record *system_record)
+static Strongroom__BackupCatalog *unpack_catalog(const struct sr_system_record *system_record)
 {
-    return strongroom__offsite_record__unpack(NULL, system_record == NULL ? 0 : system_record->size,
+    return strongroom__backup_catalog__unpack(NULL, system_record == NULL ? 0 : system_record->size,
                                               system_record == NULL ? NULL : system_record->packed);
 }
 
 /* Check that @secret belongs to @catalog. */
-static int check_secret(const Strongroom__OffsiteRecord *catalog,
+static int check_secret(const Strongroom__BackupCatalog *catalog,
                         const struct sr_system_record_secret *secret, struct sr_err *err)
 {
     uint8_t digest[SR_SHA256_BYTES];
@@ -51,8 +51,8 @@ static int check_secret(const Strongroom__OffsiteRecord *catalog,
 int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
     (void)store;
-    Strongroom__OffsiteRecord *catalog = NULL;
-    if (sr_message_check(&strongroom__offsite_record__descriptor, system_record->packed, system_record->size, NULL) ==
+    Strongroom__BackupCatalog *catalog = NULL;
+    if (sr_message_check(&strongroom__backup_catalog__descriptor, system_record->packed, system_record->size, NULL) ==
         SR_OK) {
         catalog = unpack_catalog(system_record);
     }
@@ -62,7 +62,7 @@ int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_recor
     if (status == SR_OK) {
         system_record->epoch = catalog->epoch;
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return status;
 }
 
@@ -70,11 +70,11 @@ int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_recor
  * record shows as not yet backed up. */
 void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record)
 {
-    Strongroom__OffsiteRecord *catalog = unpack_catalog(system_record);
+    Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
     if (catalog != NULL) {
         sr_store_keep_after(store, sr_backup_uploaded_revision(catalog));
     }
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 /* ---- Apply ---- */
@@ -93,7 +93,7 @@ static int install_catalog(struct sr_store *store, struct sr_statehash *hash, st
 static int create_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
                          struct sr_err *err)
 {
-    Strongroom__OffsiteRecord catalog = STRONGROOM__OFFSITE_RECORD__INIT;
+    Strongroom__BackupCatalog catalog = STRONGROOM__BACKUP_CATALOG__INIT;
     struct sr_backup_secret *secret = NULL;
     struct sr_buf out = {0};
     uint8_t digest[SR_SHA256_BYTES];
@@ -106,10 +106,10 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     }
     catalog.epoch = 1;
     catalog.public_key = (ProtobufCBinaryData){SR_SIGNING_BYTES, secret->public_key};
-    catalog.archive_kek_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->wrapping_key_id};
+    catalog.wrapping_key_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->wrapping_key_id};
     catalog.secret_sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
-    size_t size = strongroom__offsite_record__get_packed_size(&catalog);
-    (void)strongroom__offsite_record__pack(&catalog, sr_buf_extend(&out, size));
+    size_t size = strongroom__backup_catalog__get_packed_size(&catalog);
+    (void)strongroom__backup_catalog__pack(&catalog, sr_buf_extend(&out, size));
     status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
                             sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);
@@ -118,7 +118,7 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
 }
 
 static int apply_init(struct sr_store *store, struct sr_statehash *hash,
-                      const Strongroom__OffsiteInit *init, enum sr_api_error *ret_error,
+                      const Strongroom__BackupInit *init, enum sr_api_error *ret_error,
                       struct sr_err *err)
 {
     struct sr_bytes packed = {init->secret.data, init->secret.len};
@@ -134,7 +134,7 @@ static int apply_init(struct sr_store *store, struct sr_statehash *hash,
 }
 
 static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
-                        const Strongroom__OffsiteReseal *rotation, enum sr_api_error *ret_error,
+                        const Strongroom__BackupRotateSecret *rotation, enum sr_api_error *ret_error,
                         struct sr_err *err)
 {
     struct sr_bytes packed = {rotation->secret.data, rotation->secret.len};
@@ -151,10 +151,10 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
         (status = sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
                                      secret->public_key, signature, err)) ==
             SR_OK) { /* it begins with the seed */
-        Strongroom__OffsiteRecord *catalog = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
+        Strongroom__BackupCatalog *catalog = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
         sr_check(catalog != NULL); /* as below */
         *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
-        strongroom__offsite_record__free_unpacked(catalog, NULL);
+        strongroom__backup_catalog__free_unpacked(catalog, NULL);
     }
     if (out.size > 0) {
         status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
@@ -169,7 +169,7 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
 }
 
 static int apply_other(struct sr_store *store, struct sr_statehash *hash,
-                       const Strongroom__OffsiteChange *command, enum sr_api_error *ret_error,
+                       const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                        struct sr_err *err)
 {
     struct sr_buf packed = {0};
@@ -177,44 +177,44 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
         *ret_error = SR_API_BACKUP_NO_CATALOG;
         return SR_OK;
     }
-    Strongroom__OffsiteRecord *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
+    Strongroom__BackupCatalog *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
     sr_check(before != NULL); /* it was unpacked, or packed, when it was taken over */
-    *ret_error = command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE
-                     ? sr_backup_set_secret_time(before, command->date, &packed)
+    *ret_error = command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME
+                     ? sr_backup_set_secret_time(before, command->set_secret_time, &packed)
                      : sr_backup_execute(before, command, &packed);
     int status = SR_OK;
     if (packed.size > 0) {
         status = install_catalog(store, hash, (struct sr_bytes){packed.data, packed.size},
                                 sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
     }
-    strongroom__offsite_record__free_unpacked(before, NULL);
+    strongroom__backup_catalog__free_unpacked(before, NULL);
     sr_buf_close(&packed);
     return status;
 }
 
-static unsigned level_of(const Strongroom__OffsiteChange *command)
+static unsigned level_of(const Strongroom__BackupChange *command)
 {
-    if (command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE &&
-        command->complete->dates_entry) {
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
+        command->complete->sets_entry_time) {
         return SR_FEATURE_LEVEL_LEASES;
     }
-    if (command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_DATE ||
-        (command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL &&
-         command->reseal->follows.len > 0)) {
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME ||
+        (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET &&
+         command->rotate_secret->replaces_key.len > 0)) {
         return SR_FEATURE_LEVEL_AUDIT;
     }
-    bool is_new = command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE ||
-                  command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING ||
-                  command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL ||
-                  (command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE &&
+    bool is_new = command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX ||
+                  command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING ||
+                  command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET ||
+                  (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
                    command->complete->since_revision != 0) ||
-                  (command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE &&
-                   command->prune->changes_until != 0);
+                  (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE &&
+                   command->prune->incremental_until != 0);
     return is_new ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_BACKUP;
 }
 
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
-                    const Strongroom__OffsiteChange *command, enum sr_api_error *ret_error,
+                    const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err)
 {
     if (store->options.feature_level < level_of(command)) {
@@ -222,11 +222,11 @@ int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
                           "a command of feature level %u, but this node acts at level %u",
                           level_of(command), store->options.feature_level);
     }
-    if (command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_INIT) {
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_INIT) {
         return apply_init(store, hash, command->init, ret_error, err);
     }
-    if (command->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL) {
-        return apply_rotation(store, hash, command->reseal, ret_error, err);
+    if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET) {
+        return apply_rotation(store, hash, command->rotate_secret, ret_error, err);
     }
     return apply_other(store, hash, command, ret_error, err);
 }
@@ -238,10 +238,10 @@ uint64_t sr_store_catalog_epoch(const struct sr_store *store)
     return atomic_load(&store->record_epochs[SR_SYSTEM_CATALOG]);
 }
 
-int sr_store_catalog(struct sr_store *store, Strongroom__OffsiteRecord **ret, struct sr_err *err)
+int sr_store_catalog(struct sr_store *store, Strongroom__BackupCatalog **ret, struct sr_err *err)
 {
     struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
-    Strongroom__OffsiteRecord *catalog = unpack_catalog(system_record);
+    Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
     sr_system_record_unref(system_record);
     if (catalog == NULL) {
         return sr_err_set(err, SR_CORRUPT, "off-site record: malformed in memory");

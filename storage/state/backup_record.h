@@ -18,7 +18,7 @@ void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_rec
  * wiped afterwards. Fails only if the store fails, or with SR_FORMAT when this node acts at a lower
  * feature level. */
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
-                    const Strongroom__OffsiteChange *command, enum sr_api_error *ret_error,
+                    const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                     struct sr_err *err);
 
 #endif

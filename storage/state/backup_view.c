@@ -13,7 +13,7 @@
 
 /* ---- Bounds ---- */
 
-static bool chains_are_valid(const Strongroom__OffsiteRecord *catalog)
+static bool chains_are_valid(const Strongroom__BackupCatalog *catalog)
 {
     for (size_t i = 1; i < catalog->n_chain; i++) {
         if (sr_backup_compare(catalog->chain[i - 1]->target, catalog->chain[i - 1]->kind,
@@ -26,11 +26,11 @@ static bool chains_are_valid(const Strongroom__OffsiteRecord *catalog)
 
 /* Whether the claims are in order and each has a chain. So there are never more claims than
  * chains. */
-static bool claims_are_valid(const Strongroom__OffsiteRecord *catalog)
+static bool claims_are_valid(const Strongroom__BackupCatalog *catalog)
 {
     size_t at = 0;
     for (size_t i = 0; i < catalog->n_claim; i++, at++) {
-        const Strongroom__OffsiteClaim *claim = catalog->claim[i];
+        const Strongroom__BackupClaim *claim = catalog->claim[i];
         while (at < catalog->n_chain &&
                sr_backup_compare(catalog->chain[at]->target, catalog->chain[at]->kind, claim->target,
                                  claim->kind) < 0) {
@@ -45,11 +45,11 @@ static bool claims_are_valid(const Strongroom__OffsiteRecord *catalog)
     return true;
 }
 
-static bool entries_are_valid(const Strongroom__OffsiteRecord *catalog)
+static bool entries_are_valid(const Strongroom__BackupCatalog *catalog)
 {
     for (size_t i = 1; i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *before = catalog->entry[i - 1];
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i];
+        const Strongroom__BackupEntry *before = catalog->entry[i - 1];
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
         int order = strcmp(before->target, entry->target);
         if (order > 0 || (order == 0 && before->sequence >= entry->sequence)) {
             return false;
@@ -58,29 +58,29 @@ static bool entries_are_valid(const Strongroom__OffsiteRecord *catalog)
     return catalog->n_entry <= SR_BACKUP_ENTRIES_MAX;
 }
 
-static bool previous_keys_are_valid(const Strongroom__OffsiteRecord *catalog)
+static bool previous_keys_are_valid(const Strongroom__BackupCatalog *catalog)
 {
-    bool is_valid = catalog->n_former <= SR_BACKUP_RETIRED_KEYS_MAX;
-    for (size_t i = 0; is_valid && i < catalog->n_former; i++) {
-        const Strongroom__OffsiteFormer *previous = catalog->former[i];
+    bool is_valid = catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX;
+    for (size_t i = 0; is_valid && i < catalog->n_retired_keys; i++) {
+        const Strongroom__BackupRetiredKey *previous = catalog->retired_keys[i];
         is_valid = previous->public_key.len == SR_SIGNING_BYTES &&
-               previous->archive_kek_id.len == SR_KEY_ID_BYTES &&
+               previous->wrapping_key_id.len == SR_KEY_ID_BYTES &&
                previous->signature.len == SR_SIGNATURE_BYTES;
     }
     return is_valid;
 }
 
-bool sr_backup_catalog_is_valid(const Strongroom__OffsiteRecord *catalog)
+bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
 {
     return catalog->epoch > 0 && catalog->public_key.len == SR_SIGNING_BYTES &&
-           catalog->archive_kek_id.len == SR_KEY_ID_BYTES &&
+           catalog->wrapping_key_id.len == SR_KEY_ID_BYTES &&
            catalog->secret_sha256.len == SR_SHA256_BYTES && previous_keys_are_valid(catalog) &&
            chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog);
 }
 
 /* ---- Looking things up ---- */
 
-const Strongroom__OffsiteClaim *sr_backup_claim(const Strongroom__OffsiteRecord *catalog,
+const Strongroom__BackupClaim *sr_backup_claim(const Strongroom__BackupCatalog *catalog,
                                                 const char *target, uint32_t kind)
 {
     for (size_t i = 0; i < catalog->n_claim; i++) {
@@ -92,7 +92,7 @@ const Strongroom__OffsiteClaim *sr_backup_claim(const Strongroom__OffsiteRecord 
     return NULL;
 }
 
-const Strongroom__OffsiteChain *sr_backup_chain(const Strongroom__OffsiteRecord *catalog,
+const Strongroom__BackupChain *sr_backup_chain(const Strongroom__BackupCatalog *catalog,
                                                 const char *target, uint32_t kind)
 {
     for (size_t i = 0; i < catalog->n_chain; i++) {
@@ -104,7 +104,7 @@ const Strongroom__OffsiteChain *sr_backup_chain(const Strongroom__OffsiteRecord 
     return NULL;
 }
 
-const Strongroom__OffsiteEntry *sr_backup_entry(const Strongroom__OffsiteRecord *catalog,
+const Strongroom__BackupEntry *sr_backup_entry(const Strongroom__BackupCatalog *catalog,
                                                 const char *target, uint64_t sequence)
 {
     for (size_t i = 0; i < catalog->n_entry; i++) {
@@ -116,49 +116,49 @@ const Strongroom__OffsiteEntry *sr_backup_entry(const Strongroom__OffsiteRecord 
     return NULL;
 }
 
-uint64_t sr_backup_prefix_id(const Strongroom__OffsiteRecord *catalog, const char *target,
+uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const char *target,
                          uint64_t cluster_id)
 {
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
-    return chain != NULL && chain->place != 0 ? chain->place : cluster_id;
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+    return chain != NULL && chain->prefix_id != 0 ? chain->prefix_id : cluster_id;
 }
 
 #define DAY_MS UINT64_C(86400000)
 
-int64_t sr_backup_uploaded_revision(const Strongroom__OffsiteRecord *catalog)
+int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
 {
     int64_t lowest = INT64_MAX;
     uint64_t newest_ms = 0;
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        newest_ms = catalog->chain[i]->ended_ms > newest_ms ? catalog->chain[i]->ended_ms : newest_ms;
+        newest_ms = catalog->chain[i]->finished_ms > newest_ms ? catalog->chain[i]->finished_ms : newest_ms;
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__OffsiteChain *full = catalog->chain[i];
-        const Strongroom__OffsiteChain *incremental =
+        const Strongroom__BackupChain *full = catalog->chain[i];
+        const Strongroom__BackupChain *incremental =
             sr_backup_chain(catalog, full->target, SR_ARCHIVE_INCREMENTAL);
-        const Strongroom__OffsiteChain *last =
+        const Strongroom__BackupChain *last =
             incremental != NULL && incremental->last_sequence > 0 ? incremental : full;
         if (full->kind == SR_ARCHIVE_FULL && last->last_sequence > 0 &&
-            last->ended_ms + DAY_MS >= newest_ms && last->until_revision < lowest) {
+            last->finished_ms + DAY_MS >= newest_ms && last->until_revision < lowest) {
             lowest = last->until_revision;
         }
     }
     return lowest;
 }
 
-const Strongroom__OffsiteEntry *sr_backup_newest(const Strongroom__OffsiteRecord *catalog,
+const Strongroom__BackupEntry *sr_backup_newest(const Strongroom__BackupCatalog *catalog,
                                                  const char *target, bool tested)
 {
     for (size_t i = catalog->n_entry; i > 0; i--) {
-        const Strongroom__OffsiteEntry *entry = catalog->entry[i - 1];
-        if (strcmp(entry->target, target) == 0 && (entry->proven || !tested)) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i - 1];
+        if (strcmp(entry->target, target) == 0 && (entry->test_passed || !tested)) {
             return entry;
         }
     }
     return NULL;
 }
 
-bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__OffsiteClaim *claim,
+bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__BackupClaim *claim,
                           uint64_t now_ns, uint64_t ttl_ns)
 {
     if (claim == NULL) {
@@ -173,20 +173,20 @@ bool sr_backup_watch_check(struct sr_backup_watch *watch, const Strongroom__Offs
     return now_ns - watch->since_ns >= ttl_ns;
 }
 
-uint64_t sr_backup_audit_since(const Strongroom__OffsiteRecord *catalog, const char *target,
+uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const char *target,
                                int64_t since)
 {
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
     if (chain == NULL || chain->last_sequence == 0 || chain->until_revision != since) {
         chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
     }
     return chain == NULL ? 0 : chain->audit_until;
 }
 
-uint64_t sr_backup_audit_until(const Strongroom__OffsiteRecord *catalog, const char *target,
+uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
                                bool with_changes)
 {
-    const Strongroom__OffsiteChain *incremental =
+    const Strongroom__BackupChain *incremental =
         with_changes ? sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL) : NULL;
     return sr_backup_audit_since(catalog, target, incremental == NULL ? 0 : incremental->until_revision);
 }

@@ -22,17 +22,17 @@ uint64_t sr_store_membership_epoch(const struct sr_store *store);
 unsigned sr_store_cluster_level(struct sr_store *store);
 
 /* Any thread: a copy of the current record; free it with
- * strongroom__cluster_record__free_unpacked(*ret, NULL). While there is no record, the copy is
+ * strongroom__membership__free_unpacked(*ret, NULL). While there is no record, the copy is
  * empty and has epoch 0. SR_CORRUPT only if memory is defective. */
-int sr_store_membership(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err);
+int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err);
 
 /* The feature level (proto/level.h) at which the cluster acts: the highest that all members of
  * @membership know. Members that have not joined yet do not count. 0: there is no record, or no member
  * has told its level. */
-unsigned sr_cluster_level(const Strongroom__ClusterRecord *membership);
+unsigned sr_cluster_level(const Strongroom__Membership *membership);
 
 /* Whether @id belongs to a removed member, and so never comes back. */
-bool sr_cluster_has_removed(const Strongroom__ClusterRecord *membership, uint64_t id);
+bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t id);
 
 /* Any thread: the alarms of the record, as bits. Costs one atomic read. */
 enum {

@@ -7,8 +7,8 @@
 #include "storage/state/cluster_change.h"
 #include "storage/state/cluster_draft.h"
 
-static size_t find_alarm(const Strongroom__ClusterRecord *membership,
-                         const Strongroom__AlarmRecord *alarm)
+static size_t find_alarm(const Strongroom__Membership *membership,
+                         const Strongroom__AlarmInfo *alarm)
 {
     size_t at = 0;
     while (at < membership->n_alarms && (membership->alarms[at]->member_id != alarm->member_id ||
@@ -23,13 +23,13 @@ bool sr_cluster_is_alarm(uint32_t alarm)
     return alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE || alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
 }
 
-bool sr_cluster_alarm_is_before(const Strongroom__AlarmRecord *a, const Strongroom__AlarmRecord *b)
+bool sr_cluster_alarm_is_before(const Strongroom__AlarmInfo *a, const Strongroom__AlarmInfo *b)
 {
     return a->member_id < b->member_id || (a->member_id == b->member_id && a->alarm < b->alarm);
 }
 
 enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmRecord *alarm)
+                                   const Strongroom__AlarmInfo *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;
@@ -55,7 +55,7 @@ enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
 }
 
 enum sr_api_error sr_cluster_clear(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmRecord *alarm)
+                                   const Strongroom__AlarmInfo *alarm)
 {
     if (!sr_cluster_is_alarm(alarm->alarm)) {
         return SR_API_ALARM_INVALID;

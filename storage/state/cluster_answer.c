@@ -23,7 +23,7 @@ struct list {
     size_t count;
 };
 
-static void describe(struct member_message *member_message, const Strongroom__MemberRecord *membership)
+static void describe(struct member_message *member_message, const Strongroom__MemberInfo *membership)
 {
     etcdserverpb__member__init(&member_message->member);
     (void)snprintf(member_message->peer_url, sizeof(member_message->peer_url), "https://%s",
@@ -40,7 +40,7 @@ static void describe(struct member_message *member_message, const Strongroom__Me
     }
 }
 
-static void list_members(struct list *list, const Strongroom__ClusterRecord *membership)
+static void list_members(struct list *list, const Strongroom__Membership *membership)
 {
     list->count = membership->n_members;
     for (size_t i = 0; i < membership->n_members; i++) {
@@ -55,7 +55,7 @@ static void append(struct sr_buf *body, const ProtobufCMessage *message)
     protobuf_c_message_pack(message, sr_buf_extend(body, size));
 }
 
-static void pack_add_response(const Strongroom__ClusterRecord *membership, uint64_t id, struct sr_buf *body)
+static void pack_add_response(const Strongroom__Membership *membership, uint64_t id, struct sr_buf *body)
 {
     struct list list;
     Etcdserverpb__MemberAddResponse response = ETCDSERVERPB__MEMBER_ADD_RESPONSE__INIT;
@@ -71,7 +71,7 @@ static void pack_add_response(const Strongroom__ClusterRecord *membership, uint6
 }
 
 /* The responses of Remove, Update and Promote have the same fields. */
-static void pack_members_response(const Strongroom__ClusterRecord *membership, struct sr_buf *body)
+static void pack_members_response(const Strongroom__Membership *membership, struct sr_buf *body)
 {
     struct list list;
     Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
@@ -81,7 +81,7 @@ static void pack_members_response(const Strongroom__ClusterRecord *membership, s
     append(body, &response.base);
 }
 
-static void pack_alarm_response(const Strongroom__AlarmRecord *alarm, struct sr_buf *body)
+static void pack_alarm_response(const Strongroom__AlarmInfo *alarm, struct sr_buf *body)
 {
     Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
     Etcdserverpb__AlarmMember member = ETCDSERVERPB__ALARM_MEMBER__INIT;
@@ -93,8 +93,8 @@ static void pack_alarm_response(const Strongroom__AlarmRecord *alarm, struct sr_
     append(body, &response.base);
 }
 
-void sr_cluster_pack_response(const Strongroom__ClusterRecord *before,
-                       const Strongroom__ClusterRecord *membership,
+void sr_cluster_pack_response(const Strongroom__Membership *before,
+                       const Strongroom__Membership *membership,
                        const Strongroom__ClusterChange *command, struct sr_buf *body)
 {
     switch (command->change_case) {

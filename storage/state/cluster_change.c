@@ -14,7 +14,7 @@
 
 /* ---- Looking ---- */
 
-static size_t find_member(const Strongroom__ClusterRecord *membership, uint64_t id)
+static size_t find_member(const Strongroom__Membership *membership, uint64_t id)
 {
     size_t at = 0;
     while (at < membership->n_members && membership->members[at]->id != id) {
@@ -23,14 +23,14 @@ static size_t find_member(const Strongroom__ClusterRecord *membership, uint64_t 
     return at;
 }
 
-const Strongroom__MemberRecord *sr_cluster_member(const Strongroom__ClusterRecord *membership,
+const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
                                                   uint64_t id)
 {
     size_t at = find_member(membership, id);
     return at < membership->n_members ? membership->members[at] : NULL;
 }
 
-static bool is_removed(const Strongroom__ClusterRecord *membership, uint64_t id)
+static bool is_removed(const Strongroom__Membership *membership, uint64_t id)
 {
     for (size_t i = 0; i < membership->n_removed; i++) {
         if (membership->removed[i] == id) {
@@ -41,7 +41,7 @@ static bool is_removed(const Strongroom__ClusterRecord *membership, uint64_t id)
 }
 
 /* Whether a member other than @id has this name or address. An empty name belongs to nobody. */
-static bool has_name(const Strongroom__ClusterRecord *membership, uint64_t id, const char *name)
+static bool has_name(const Strongroom__Membership *membership, uint64_t id, const char *name)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         if (membership->members[i]->id != id && name[0] != 0 &&
@@ -52,7 +52,7 @@ static bool has_name(const Strongroom__ClusterRecord *membership, uint64_t id, c
     return false;
 }
 
-static bool has_address(const Strongroom__ClusterRecord *membership, uint64_t id, const char *address)
+static bool has_address(const Strongroom__Membership *membership, uint64_t id, const char *address)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         if (membership->members[i]->id != id &&
@@ -63,7 +63,7 @@ static bool has_address(const Strongroom__ClusterRecord *membership, uint64_t id
     return false;
 }
 
-static size_t count_voters(const Strongroom__ClusterRecord *membership)
+static size_t count_voters(const Strongroom__Membership *membership)
 {
     size_t count = 0;
     for (size_t i = 0; i < membership->n_members; i++) {
@@ -86,7 +86,7 @@ static bool edit_member(struct sr_membership_builder *builder, uint64_t id)
     return true;
 }
 
-static void insert_member(struct sr_membership_builder *builder, const Strongroom__MemberRecord *member)
+static void insert_member(struct sr_membership_builder *builder, const Strongroom__MemberInfo *member)
 {
     sr_check(builder->membership.n_members < SR_MEMBERS_MAX);
     size_t at = builder->membership.n_members++;
@@ -100,14 +100,14 @@ static void insert_member(struct sr_membership_builder *builder, const Strongroo
 }
 
 /* Whether @init can be the first record: members sorted by id, no two alike, at least one voter. */
-static bool is_valid_initial(const Strongroom__ClusterRecord *init)
+static bool is_valid_initial(const Strongroom__Membership *init)
 {
     if (init->n_members > SR_MEMBERS_MAX || init->n_removed > 0 || init->n_alarms > 0 ||
         init->n_leaving > 0 || count_voters(init) == 0) {
         return false;
     }
     for (size_t i = 0; i < init->n_members; i++) {
-        const Strongroom__MemberRecord *member = init->members[i];
+        const Strongroom__MemberInfo *member = init->members[i];
         if (!sr_is_member(member, false) || has_name(init, member->id, member->name) ||
             has_address(init, member->id, member->peer_address) ||
             (i > 0 && init->members[i - 1]->id >= member->id)) {
@@ -118,7 +118,7 @@ static bool is_valid_initial(const Strongroom__ClusterRecord *init)
 }
 
 static enum sr_api_error change_init(struct sr_membership_builder *builder,
-                                     const Strongroom__ClusterRecord *init)
+                                     const Strongroom__Membership *init)
 {
     if (builder->membership.epoch > 0) {
         return SR_API_CLUSTER_CHANGED;
@@ -135,9 +135,9 @@ static enum sr_api_error change_init(struct sr_membership_builder *builder,
 }
 
 static enum sr_api_error change_add(struct sr_membership_builder *builder,
-                                    const Strongroom__MemberRecord *member)
+                                    const Strongroom__MemberInfo *member)
 {
-    const Strongroom__ClusterRecord *membership = &builder->membership;
+    const Strongroom__Membership *membership = &builder->membership;
     if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0) {
         return SR_API_MEMBER_INVALID;
     }
@@ -185,7 +185,7 @@ static void remember_removed(struct sr_membership_builder *builder, uint64_t id)
 
 /* Keep a removed member in `leaving`, as its vote may be needed until Raft's configuration is
  * without it. Only a member that has started and published itself can have a vote. */
-static void keep_leaving(struct sr_membership_builder *builder, Strongroom__MemberRecord *member)
+static void keep_leaving(struct sr_membership_builder *builder, Strongroom__MemberInfo *member)
 {
     if (member->feature_level == 0 || member->token_hash.len > 0) {
         return;
@@ -250,7 +250,7 @@ static enum sr_api_error change_promote(struct sr_membership_builder *builder, u
     return SR_API_NONE;
 }
 
-static bool same_urls(const Strongroom__MemberRecord *a, const Strongroom__MemberRecord *b)
+static bool same_urls(const Strongroom__MemberInfo *a, const Strongroom__MemberInfo *b)
 {
     if (a->n_client_urls != b->n_client_urls) {
         return false;
@@ -265,8 +265,8 @@ static bool same_urls(const Strongroom__MemberRecord *a, const Strongroom__Membe
 
 /* Whether @own speaks for another data directory than the member's. Such a directory does not know
  * what the member has promised to Raft. */
-static bool is_other_directory(const Strongroom__MemberRecord *member,
-                               const Strongroom__MemberRecord *own)
+static bool is_other_directory(const Strongroom__MemberInfo *member,
+                               const Strongroom__MemberInfo *own)
 {
     return member->incarnation != 0 && own->incarnation != 0 &&
            member->incarnation != own->incarnation;
@@ -275,9 +275,9 @@ static bool is_other_directory(const Strongroom__MemberRecord *member,
 /* Take over what a node says about itself. Its name never changes, as its certificate has the same
  * name. */
 static enum sr_api_error take_own(struct sr_membership_builder *builder,
-                                  const Strongroom__MemberRecord *own)
+                                  const Strongroom__MemberInfo *own)
 {
-    Strongroom__MemberRecord *member = &builder->member;
+    Strongroom__MemberInfo *member = &builder->member;
     if (!sr_is_member(own, false) || own->feature_level == 0 ||
         (member->name[0] != 0 && strcmp(member->name, own->name) != 0)) {
         return SR_API_MEMBER_INVALID;
@@ -304,12 +304,12 @@ static enum sr_api_error take_own(struct sr_membership_builder *builder,
 }
 
 static enum sr_api_error change_publish(struct sr_membership_builder *builder,
-                                        const Strongroom__MemberRecord *own)
+                                        const Strongroom__MemberInfo *own)
 {
     return edit_member(builder, own->id) ? take_own(builder, own) : SR_API_MEMBER_NOT_FOUND;
 }
 
-static bool same_claim(const Strongroom__MemberRecord *a, const Strongroom__MemberRecord *b)
+static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__MemberInfo *b)
 {
     return a->token_hash.len > 0 && a->token_hash.len == b->token_hash.len &&
            memcmp(a->token_hash.data, b->token_hash.data, a->token_hash.len) == 0;
@@ -318,7 +318,7 @@ static bool same_claim(const Strongroom__MemberRecord *a, const Strongroom__Memb
 /* A node takes the place of an added member; only one can. Until it has published itself, it may
  * repeat this request, as the answer may have been lost. */
 static enum sr_api_error change_claim(struct sr_membership_builder *builder,
-                                      const Strongroom__MemberRecord *own)
+                                      const Strongroom__MemberInfo *own)
 {
     if (!edit_member(builder, own->id)) {
         return SR_API_MEMBER_NOT_FOUND;
@@ -368,7 +368,7 @@ static enum sr_api_error apply_to_builder(struct sr_membership_builder *builder,
     }
 }
 
-enum sr_api_error sr_cluster_change(const Strongroom__ClusterRecord *membership,
+enum sr_api_error sr_cluster_change(const Strongroom__Membership *membership,
                                     const Strongroom__ClusterChange *command, uint64_t index,
                                     struct sr_buf *ret_packed)
 {
@@ -385,8 +385,8 @@ enum sr_api_error sr_cluster_change(const Strongroom__ClusterRecord *membership,
     enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
         builder.membership.epoch++;
-        size_t size = strongroom__cluster_record__get_packed_size(&builder.membership);
-        strongroom__cluster_record__pack(&builder.membership, sr_buf_extend(ret_packed, size));
+        size_t size = strongroom__membership__get_packed_size(&builder.membership);
+        strongroom__membership__pack(&builder.membership, sr_buf_extend(ret_packed, size));
     }
     return error;
 }

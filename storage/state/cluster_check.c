@@ -11,14 +11,14 @@
 #include "storage/state/cluster_change.h"
 
 /* Whether member @i is valid, in order, and differs from those before it. */
-static bool has_valid_member(const Strongroom__ClusterRecord *membership, size_t i)
+static bool has_valid_member(const Strongroom__Membership *membership, size_t i)
 {
-    const Strongroom__MemberRecord *member = membership->members[i];
+    const Strongroom__MemberInfo *member = membership->members[i];
     if (!sr_is_member(member, true) || (i > 0 && membership->members[i - 1]->id >= member->id)) {
         return false;
     }
     for (size_t k = 0; k < i; k++) {
-        const Strongroom__MemberRecord *other = membership->members[k];
+        const Strongroom__MemberInfo *other = membership->members[k];
         if (strcmp(other->peer_address, member->peer_address) == 0 ||
             (member->name[0] != 0 && strcmp(other->name, member->name) == 0)) {
             return false;
@@ -28,18 +28,18 @@ static bool has_valid_member(const Strongroom__ClusterRecord *membership, size_t
 }
 
 /* The same for alarm @i, which must belong to a member, or with ID 0 to the cluster. */
-static bool has_valid_alarm(const Strongroom__ClusterRecord *membership, size_t i)
+static bool has_valid_alarm(const Strongroom__Membership *membership, size_t i)
 {
-    const Strongroom__AlarmRecord *alarm = membership->alarms[i];
+    const Strongroom__AlarmInfo *alarm = membership->alarms[i];
     return sr_cluster_is_alarm(alarm->alarm) &&
            (alarm->member_id == 0 || sr_cluster_member(membership, alarm->member_id) != NULL) &&
            (i == 0 || sr_cluster_alarm_is_before(membership->alarms[i - 1], alarm));
 }
 
 /* The same for the leaving member @i. */
-static bool has_valid_leaving(const Strongroom__ClusterRecord *membership, size_t i)
+static bool has_valid_leaving(const Strongroom__Membership *membership, size_t i)
 {
-    const Strongroom__MemberRecord *member = membership->leaving[i];
+    const Strongroom__MemberInfo *member = membership->leaving[i];
     for (size_t k = 0; k < i; k++) {
         if (membership->leaving[k]->id == member->id) {
             return false;
@@ -48,7 +48,7 @@ static bool has_valid_leaving(const Strongroom__ClusterRecord *membership, size_
     return sr_is_member(member, false) && sr_cluster_member(membership, member->id) == NULL;
 }
 
-bool sr_membership_is_valid(const Strongroom__ClusterRecord *membership)
+bool sr_membership_is_valid(const Strongroom__Membership *membership)
 {
     size_t voters = 0;
     if (membership->epoch == 0 || membership->n_members > SR_MEMBERS_MAX ||

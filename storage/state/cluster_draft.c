@@ -14,7 +14,7 @@ static void copy_list(void *to, const void *from, size_t size)
     memmove(to, size > 0 ? from : to, size);
 }
 
-void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *membership,
+void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__Membership *membership,
                            uint64_t index)
 {
     sr_check(membership->n_members <= SR_MEMBERS_MAX && membership->n_removed <= SR_REMOVED_MAX &&
@@ -28,8 +28,8 @@ void sr_membership_builder_init(struct sr_membership_builder *builder, const Str
     copy_list(builder->alarms, membership->alarms, membership->n_alarms * sizeof(builder->alarms[0]));
     copy_list(builder->removed, membership->removed, membership->n_removed * sizeof(builder->removed[0]));
     copy_list(builder->leaving, membership->leaving, membership->n_leaving * sizeof(builder->leaving[0]));
-    strongroom__member_record__init(&builder->member);
-    strongroom__alarm_record__init(&builder->alarm);
+    strongroom__member_info__init(&builder->member);
+    strongroom__alarm_info__init(&builder->alarm);
     builder->index = index;
     builder->changed = false;
 }

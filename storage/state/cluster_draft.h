@@ -15,26 +15,26 @@
 #include "proto/limits.h"
 
 struct sr_membership_builder {
-    Strongroom__ClusterRecord membership;
-    Strongroom__MemberRecord *members[SR_MEMBERS_MAX];
-    Strongroom__AlarmRecord *alarms[SR_ALARMS_MAX];
+    Strongroom__Membership membership;
+    Strongroom__MemberInfo *members[SR_MEMBERS_MAX];
+    Strongroom__AlarmInfo *alarms[SR_ALARMS_MAX];
     uint64_t removed[SR_REMOVED_MAX];
-    Strongroom__MemberRecord *leaving[SR_MEMBERS_MAX];
-    Strongroom__MemberRecord member; /* the new version of the member that changes */
-    Strongroom__AlarmRecord alarm;
+    Strongroom__MemberInfo *leaving[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo member; /* the new version of the member that changes */
+    Strongroom__AlarmInfo alarm;
     uint64_t index;
     bool changed;
 };
 
 /* @membership must outlive @builder, and be within its bounds. @index is that of the log entry with the
  * change. */
-void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__ClusterRecord *membership,
+void sr_membership_builder_init(struct sr_membership_builder *builder, const Strongroom__Membership *membership,
                            uint64_t index);
 
 /* Changes of the alarms (cluster_alarms.c). */
 enum sr_api_error sr_cluster_raise(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmRecord *alarm);
+                                   const Strongroom__AlarmInfo *alarm);
 enum sr_api_error sr_cluster_clear(struct sr_membership_builder *builder,
-                                   const Strongroom__AlarmRecord *alarm);
+                                   const Strongroom__AlarmInfo *alarm);
 
 #endif

@@ -19,7 +19,7 @@
 /* ---- One record ---- */
 
 /* Whether more than half of the voters' disks have room. */
-static bool quorum_has_space(const Strongroom__ClusterRecord *membership)
+static bool quorum_has_space(const Strongroom__Membership *membership)
 {
     size_t voters = 0;
     size_t full = 0;
@@ -33,11 +33,11 @@ static bool quorum_has_space(const Strongroom__ClusterRecord *membership)
     return voters == 0 || voters - full > voters / 2;
 }
 
-static unsigned alarms_of(const Strongroom__ClusterRecord *membership, uint64_t own_id)
+static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own_id)
 {
     unsigned alarms = 0;
     for (size_t i = 0; i < membership->n_alarms; i++) {
-        const Strongroom__AlarmRecord *alarm = membership->alarms[i];
+        const Strongroom__AlarmInfo *alarm = membership->alarms[i];
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
             alarms |= SR_ALARM_NO_SPACE | (alarm->member_id == 0 ? SR_ALARM_NO_PUTS : 0u);
         } else if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
@@ -50,14 +50,14 @@ static unsigned alarms_of(const Strongroom__ClusterRecord *membership, uint64_t 
 /* Unpack a record that may come from outside; NULL when it is not valid. protobuf-c keeps unknown
  * fields, and may pack them into bytes that it cannot read again. sr_message_check rules that out
  * first. */
-static Strongroom__ClusterRecord *unpack_untrusted(struct sr_bytes packed)
+static Strongroom__Membership *unpack_untrusted(struct sr_bytes packed)
 {
     int status =
-        sr_message_check(&strongroom__cluster_record__descriptor, packed.data, packed.size, NULL);
-    Strongroom__ClusterRecord *membership =
-        status == SR_OK ? strongroom__cluster_record__unpack(NULL, packed.size, packed.data) : NULL;
+        sr_message_check(&strongroom__membership__descriptor, packed.data, packed.size, NULL);
+    Strongroom__Membership *membership =
+        status == SR_OK ? strongroom__membership__unpack(NULL, packed.size, packed.data) : NULL;
     if (membership != NULL && !sr_membership_is_valid(membership)) {
-        strongroom__cluster_record__free_unpacked(membership, NULL);
+        strongroom__membership__free_unpacked(membership, NULL);
         membership = NULL;
     }
     return membership;
@@ -65,14 +65,14 @@ static Strongroom__ClusterRecord *unpack_untrusted(struct sr_bytes packed)
 
 int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err)
 {
-    Strongroom__ClusterRecord *membership = unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
+    Strongroom__Membership *membership = unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
     if (membership == NULL) {
         return sr_err_set(err, SR_CORRUPT, "cluster record: malformed");
     }
     system_record->epoch = membership->epoch;
     system_record->cached[SR_CLUSTER_ALARMS] = alarms_of(membership, store->options.member_id);
     system_record->cached[SR_CLUSTER_LEVEL] = sr_cluster_level(membership);
-    strongroom__cluster_record__free_unpacked(membership, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     return SR_OK;
 }
 
@@ -84,10 +84,10 @@ void sr_membership_published(struct sr_store *store, const struct sr_system_reco
 
 void sr_membership_select_format(struct sr_store *store, struct sr_bytes packed)
 {
-    Strongroom__ClusterRecord *membership = unpack_untrusted(packed);
+    Strongroom__Membership *membership = unpack_untrusted(packed);
     if (membership != NULL) {
         atomic_store(&store->lmdb.may_shorten, sr_cluster_level(membership) >= SR_FEATURE_LEVEL_SHORT);
-        strongroom__cluster_record__free_unpacked(membership, NULL);
+        strongroom__membership__free_unpacked(membership, NULL);
     }
 }
 
@@ -128,9 +128,9 @@ static int install_membership(struct sr_store *store, struct sr_statehash *hash,
     return sr_system_record_install(store, hash, SR_SYSTEM_MEMBERSHIP, next, err);
 }
 
-static Strongroom__ClusterRecord *unpack_membership(const struct sr_system_record *system_record)
+static Strongroom__Membership *unpack_membership(const struct sr_system_record *system_record)
 {
-    return strongroom__cluster_record__unpack(NULL, system_record == NULL ? 0 : system_record->size,
+    return strongroom__membership__unpack(NULL, system_record == NULL ? 0 : system_record->size,
                                               system_record == NULL ? NULL : system_record->packed);
 }
 
@@ -139,8 +139,8 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
                          enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_buf packed = {0};
-    Strongroom__ClusterRecord *before = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
-    Strongroom__ClusterRecord *after = NULL;
+    Strongroom__Membership *before = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
+    Strongroom__Membership *after = NULL;
     sr_check(before != NULL); /* it was unpacked when it was taken over */
     int status = SR_OK;
     *ret_error = sr_cluster_change(before, command, store->apply.applied_index + 1, &packed);
@@ -151,15 +151,15 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
         after = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
         sr_check(after != NULL);
         sr_cluster_pack_response(before, after, command, &reply->buf);
-        strongroom__cluster_record__free_unpacked(after, NULL);
+        strongroom__membership__free_unpacked(after, NULL);
     }
-    strongroom__cluster_record__free_unpacked(before, NULL);
+    strongroom__membership__free_unpacked(before, NULL);
     sr_buf_close(&packed);
     return status;
 }
 
 /* Whether @membership has fields that only nodes from SR_FEATURE_LEVEL_TRUST on know. */
-static bool needs_trust(const Strongroom__ClusterRecord *membership)
+static bool needs_trust(const Strongroom__Membership *membership)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         if (membership->members[i]->incarnation != 0) {
@@ -213,7 +213,7 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
     unsigned alarms = system_record == NULL ? 0 : system_record->cached[SR_CLUSTER_ALARMS];
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
-        command->operation_case == STRONGROOM__COMMAND__OPERATION_OFFSITE ||
+        command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH) {
         return SR_API_NONE;
@@ -228,12 +228,12 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
 
 unsigned sr_store_cluster_level(struct sr_store *store)
 {
-    Strongroom__ClusterRecord *membership = NULL;
+    Strongroom__Membership *membership = NULL;
     unsigned level = 0;
     if (sr_store_membership(store, &membership, NULL) == SR_OK && membership->epoch > 0) {
         level = needs_trust(membership) ? SR_FEATURE_LEVEL_TRUST : SR_FEATURE_LEVEL_CLUSTER;
     }
-    strongroom__cluster_record__free_unpacked(membership, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     if (sr_store_audit_epoch(store) > 0 || atomic_load(&store->record_epochs[SR_SYSTEM_ERASURE]) > 0) {
         return SR_FEATURE_LEVEL_AUDIT;
     }
@@ -245,7 +245,7 @@ uint64_t sr_store_membership_epoch(const struct sr_store *store)
     return atomic_load(&store->record_epochs[SR_SYSTEM_MEMBERSHIP]);
 }
 
-bool sr_cluster_has_removed(const Strongroom__ClusterRecord *membership, uint64_t id)
+bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t id)
 {
     for (size_t i = 0; i < membership->n_removed; i++) {
         if (membership->removed[i] == id) {
@@ -255,7 +255,7 @@ bool sr_cluster_has_removed(const Strongroom__ClusterRecord *membership, uint64_
     return false;
 }
 
-unsigned sr_cluster_level(const Strongroom__ClusterRecord *membership)
+unsigned sr_cluster_level(const Strongroom__Membership *membership)
 {
     unsigned level = UINT_MAX;
     for (size_t i = 0; i < membership->n_members; i++) {
@@ -270,10 +270,10 @@ unsigned sr_store_alarms(const struct sr_store *store)
     return atomic_load(&store->alarms);
 }
 
-int sr_store_membership(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err)
+int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err)
 {
     struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
-    Strongroom__ClusterRecord *membership = unpack_membership(system_record);
+    Strongroom__Membership *membership = unpack_membership(system_record);
     sr_system_record_unref(system_record);
     if (membership == NULL) {
         return sr_err_set(err, SR_CORRUPT, "cluster record: malformed in memory");

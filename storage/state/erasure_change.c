@@ -13,9 +13,9 @@
 #include "storage/state/erasure_draft.h"
 
 /* Give the draft a line for each holder that there is now. */
-static void list_holders(struct erasure_builder *builder, const Strongroom__ErasureRecord *old)
+static void list_holders(struct erasure_builder *builder, const Strongroom__ErasureState *old)
 {
-    Strongroom__ErasureRecord *state = &builder->state;
+    Strongroom__ErasureState *state = &builder->state;
     struct sr_system_record **system_records = builder->store->system_records;
     sr_erasure_holders_of(system_records[SR_SYSTEM_MEMBERSHIP], system_records[SR_SYSTEM_CATALOG], old, &builder->holders);
     state->members = builder->members;
@@ -35,7 +35,7 @@ static void list_holders(struct erasure_builder *builder, const Strongroom__Eras
     }
 }
 
-static struct erasure_builder *builder_of(struct sr_store *store, const Strongroom__ErasureRecord *old)
+static struct erasure_builder *builder_of(struct sr_store *store, const Strongroom__ErasureState *old)
 {
     struct erasure_builder *builder = sr_zalloc(sizeof(*builder));
     builder->store = store;
@@ -46,8 +46,8 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
     for (size_t i = 0; i < old->n_pending; i++) {
         builder->pending[i] = old->pending[i];
     }
-    for (size_t i = 0; i < old->n_former_clusters; i++) {
-        builder->former[i] = old->former_clusters[i];
+    for (size_t i = 0; i < old->n_previous_clusters; i++) {
+        builder->former[i] = old->previous_clusters[i];
     }
     builder->state.hidden = sr_calloc(old->n_hidden + 1, sizeof(Strongroom__HiddenSubject *));
     for (size_t i = 0; i < old->n_hidden; i++) {
@@ -55,7 +55,7 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
     }
     builder->state.patterns = builder->patterns;
     builder->state.pending = builder->pending;
-    builder->state.former_clusters = builder->former;
+    builder->state.previous_clusters = builder->former;
     list_holders(builder, old);
     return builder;
 }
@@ -64,7 +64,7 @@ static struct erasure_builder *builder_of(struct sr_store *store, const Strongro
 
 static bool add_pattern(struct erasure_builder *builder, char *text)
 {
-    Strongroom__ErasureRecord *state = &builder->state;
+    Strongroom__ErasureState *state = &builder->state;
     if (!sr_subject_pattern_is_valid(text) || state->n_patterns == SR_SUBJECT_PATTERNS_MAX) {
         return false;
     }
@@ -85,9 +85,9 @@ static bool add_pattern(struct erasure_builder *builder, char *text)
 /* The record comes from the cluster that this one was made from. */
 static void adopt(struct erasure_builder *builder)
 {
-    Strongroom__ErasureRecord *state = &builder->state;
-    state->n_former_clusters += state->n_former_clusters < SR_FORMER_CLUSTERS_MAX;
-    builder->former[state->n_former_clusters - 1] = state->cluster_id;
+    Strongroom__ErasureState *state = &builder->state;
+    state->n_previous_clusters += state->n_previous_clusters < SR_FORMER_CLUSTERS_MAX;
+    builder->former[state->n_previous_clusters - 1] = state->cluster_id;
     state->key_index = 0;
     state->n_members = state->n_targets = 0;
     state->last_compacted = 0; /* its revision may be of another history; a restore compacts */
@@ -109,7 +109,7 @@ static void adopt(struct erasure_builder *builder)
 static enum sr_api_error configure(struct erasure_builder *builder,
                                    const Strongroom__ErasureConfigure *wanted)
 {
-    Strongroom__ErasureRecord *state = &builder->state;
+    Strongroom__ErasureState *state = &builder->state;
     struct sr_store *store = builder->store;
     size_t before = state->n_patterns;
     if (!erasure_may_advance(builder, wanted->random) || before + wanted->n_patterns == 0) {
@@ -175,9 +175,9 @@ static enum sr_api_error note_member(struct erasure_builder *builder, Strongroom
 static enum sr_api_error note_target(struct erasure_builder *builder, Strongroom__ErasureTarget *target)
 {
     bool is_possible = target->destroyed <= builder->state.erasures &&
-                       target->settled <= target->destroyed &&
+                       target->confirmed <= target->destroyed &&
                        target->key_epoch <= builder->state.key_epoch &&
-                       strlen(target->problem) <= SR_ERASURE_TEXT_BYTES_MAX;
+                       strlen(target->error) <= SR_ERASURE_TEXT_BYTES_MAX;
     for (size_t i = 0; is_possible && i < builder->state.n_targets; i++) {
         if (strcmp(builder->targets[i]->name, target->name) == 0) {
             builder->targets[i] = target;
@@ -189,7 +189,7 @@ static enum sr_api_error note_target(struct erasure_builder *builder, Strongroom
 
 static enum sr_api_error complete(struct erasure_builder *builder, uint64_t number, uint64_t wall_ms)
 {
-    Strongroom__ErasureRecord *state = &builder->state;
+    Strongroom__ErasureState *state = &builder->state;
     if (number <= state->completed || number > builder->holders.everywhere) {
         return SR_API_ERASURE_INVALID;
     }
@@ -209,9 +209,9 @@ static int install(struct erasure_builder *builder, struct sr_statehash *hash, s
     struct sr_store *store = builder->store;
     struct sr_buf packed = {0};
     builder->state.epoch++;
-    (void)strongroom__erasure_record__pack(
+    (void)strongroom__erasure_state__pack(
         &builder->state,
-        sr_buf_extend(&packed, strongroom__erasure_record__get_packed_size(&builder->state)));
+        sr_buf_extend(&packed, strongroom__erasure_state__get_packed_size(&builder->state)));
     struct sr_system_record *system_record = sr_system_record_new((struct sr_bytes){packed.data, packed.size}, NULL);
     sr_buf_close(&packed);
     int status = sr_erasure_state_check(store, system_record, err);
@@ -233,7 +233,7 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
                           "a command of feature level %d, but this node acts at level %u",
                           SR_FEATURE_LEVEL_AUDIT, store->options.feature_level);
     }
-    Strongroom__ErasureRecord *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
+    Strongroom__ErasureState *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
     struct erasure_builder *builder = builder_of(store, old);
     int status = SR_OK;
     if (wanted->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {

@@ -10,7 +10,7 @@
 /* The next record. It borrows from the last one and from the command. */
 struct erasure_builder {
     struct sr_store *store;
-    Strongroom__ErasureRecord state;
+    Strongroom__ErasureState state;
     struct sr_key_holders holders;
     Strongroom__SubjectPattern *patterns[SR_SUBJECT_PATTERNS_MAX];
     Strongroom__SubjectPattern added[SR_SUBJECT_PATTERNS_MAX];
@@ -43,7 +43,7 @@ int erasure_request_apply(struct erasure_builder *builder, struct sr_change chan
 int erasure_pattern_is_late(const struct sr_change *change, const char *text, bool *ret,
                             struct sr_err *err);
 /* Set `compacted` and `has_copies` of @entry, whose subject has the keys of @interval. */
-int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureRecord *state,
+int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureState *state,
                         const struct sr_interval *interval, Strongroom__ErasureEntry *entry,
                         struct sr_err *err);
 

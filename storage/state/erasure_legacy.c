@@ -43,7 +43,7 @@ int erasure_pattern_is_late(const struct sr_change *change, const char *text, bo
     return *ret ? SR_OK : has_legacy(change, &interval, INT64_MAX, ret, err);
 }
 
-int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureRecord *state,
+int erasure_find_legacy(const struct sr_change *change, const Strongroom__ErasureState *state,
                         const struct sr_interval *interval, Strongroom__ErasureEntry *entry,
                         struct sr_err *err)
 {

@@ -20,7 +20,7 @@
 
 enum { PENDING, PROBLEMS }; /* the facts of the part */
 
-static bool is_possible(const Strongroom__ErasureRecord *state)
+static bool is_possible(const Strongroom__ErasureState *state)
 {
     for (size_t i = 0; i < state->n_patterns; i++) {
         if (!sr_subject_pattern_is_valid(state->patterns[i]->text)) {
@@ -39,10 +39,10 @@ static bool is_possible(const Strongroom__ErasureRecord *state)
            state->completed <= state->erasures && state->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
            state->n_pending <= SR_ERASURES_LISTED_MAX &&
            state->n_members + state->n_targets <= SR_KEY_HOLDERS_MAX &&
-           state->n_former_clusters <= SR_FORMER_CLUSTERS_MAX;
+           state->n_previous_clusters <= SR_FORMER_CLUSTERS_MAX;
 }
 
-static struct sr_hidden *list_hidden(const Strongroom__ErasureRecord *state)
+static struct sr_hidden *list_hidden(const Strongroom__ErasureState *state)
 {
     size_t size = sizeof(struct sr_hidden) + state->n_hidden * sizeof(struct sr_hidden_subject);
     for (size_t i = 0; i < state->n_hidden; i++) {
@@ -67,15 +67,15 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
     (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, (size_t)SR_UNPACK_BYTES_MAX);
-    const Strongroom__ErasureRecord *state =
-        (const Strongroom__ErasureRecord *)sr_message_unpack_known(
-            &strongroom__erasure_record__descriptor, &arena, system_record->packed, system_record->size, NULL);
+    const Strongroom__ErasureState *state =
+        (const Strongroom__ErasureState *)sr_message_unpack_known(
+            &strongroom__erasure_state__descriptor, &arena, system_record->packed, system_record->size, NULL);
     system_record->epoch = state != NULL && is_possible(state) ? state->epoch : 0;
     if (system_record->epoch > 0) {
         system_record->hidden = state->hidden_epoch > 0 ? list_hidden(state) : NULL;
         system_record->cached[PENDING] = (unsigned)(state->erasures - state->completed);
         for (size_t i = 0; i < state->n_targets; i++) {
-            system_record->cached[PROBLEMS] += state->targets[i]->problem[0] != 0;
+            system_record->cached[PROBLEMS] += state->targets[i]->error[0] != 0;
         }
     }
     sr_arena_close(&arena);
@@ -100,17 +100,17 @@ static void *unpack(const ProtobufCMessageDescriptor *descriptor, const struct s
     return state;
 }
 
-Strongroom__ErasureRecord *sr_erasure_unpack(const struct sr_system_record *system_record)
+Strongroom__ErasureState *sr_erasure_unpack(const struct sr_system_record *system_record)
 {
-    return unpack(&strongroom__erasure_record__descriptor, system_record);
+    return unpack(&strongroom__erasure_state__descriptor, system_record);
 }
 
-void sr_erasure_free(Strongroom__ErasureRecord *state)
+void sr_erasure_free(Strongroom__ErasureState *state)
 {
-    strongroom__erasure_record__free_unpacked(state, NULL);
+    strongroom__erasure_state__free_unpacked(state, NULL);
 }
 
-Strongroom__ErasureRecord *sr_store_erasure_at(struct sr_store *store,
+Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
                                                struct sr_subjects_point *ret_point,
                                                uint64_t *ret_index)
 {
@@ -119,19 +119,19 @@ Strongroom__ErasureRecord *sr_store_erasure_at(struct sr_store *store,
     *ret_point = store->published.subjects;
     *ret_index = store->published.applied_index;
     pthread_mutex_unlock(&store->mutex);
-    Strongroom__ErasureRecord *state = sr_erasure_unpack(system_record);
+    Strongroom__ErasureState *state = sr_erasure_unpack(system_record);
     sr_system_record_unref(system_record);
     return state;
 }
 
-Strongroom__ErasureRecord *sr_store_erasure(struct sr_store *store)
+Strongroom__ErasureState *sr_store_erasure(struct sr_store *store)
 {
     struct sr_subjects_point point;
     uint64_t index;
     return sr_store_erasure_at(store, &point, &index);
 }
 
-bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureRecord *state)
+bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureState *state)
 {
     return state->epoch > 0 && state->cluster_id != store->options.cluster_id;
 }
@@ -143,7 +143,7 @@ bool sr_erasure_is_compacted(const struct sr_store *store, int64_t revision)
 
 /* ---- Patterns ---- */
 
-bool sr_erasure_has_pattern(const Strongroom__ErasureRecord *state, const char *text)
+bool sr_erasure_has_pattern(const Strongroom__ErasureState *state, const char *text)
 {
     for (size_t i = 0; i < state->n_patterns; i++) {
         if (strcmp(state->patterns[i]->text, text) == 0) {
@@ -158,7 +158,7 @@ void sr_subject_patterns_take(struct sr_subject_patterns *patterns, const struct
     if (system_record == NULL || system_record->epoch == patterns->epoch) {
         return;
     }
-    Strongroom__ErasureRecord *state = sr_erasure_unpack(system_record);
+    Strongroom__ErasureState *state = sr_erasure_unpack(system_record);
     patterns->epoch = state->epoch;
     patterns->key_epoch = state->key_epoch;
     patterns->count = state->n_patterns;
@@ -184,7 +184,7 @@ size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, str
 
 /* ---- Who holds keys ---- */
 
-const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureRecord *state,
+const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureState *state,
                                                    uint64_t id)
 {
     static const Strongroom__ErasureMember none = STRONGROOM__ERASURE_MEMBER__INIT;
@@ -196,7 +196,7 @@ const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureReco
     return &none;
 }
 
-const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureRecord *state,
+const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureState *state,
                                                    const char *name)
 {
     static const Strongroom__ErasureTarget none = STRONGROOM__ERASURE_TARGET__INIT;
@@ -220,30 +220,30 @@ static void add_holder(struct sr_key_holders *holders, const char *name, uint64_
 }
 
 void sr_erasure_holders_of(const struct sr_system_record *cluster, const struct sr_system_record *backups,
-                           const Strongroom__ErasureRecord *state, struct sr_key_holders *ret)
+                           const Strongroom__ErasureState *state, struct sr_key_holders *ret)
 {
-    Strongroom__ClusterRecord *members = unpack(&strongroom__cluster_record__descriptor, cluster);
-    Strongroom__OffsiteRecord *catalog = unpack(&strongroom__offsite_record__descriptor, backups);
+    Strongroom__Membership *members = unpack(&strongroom__membership__descriptor, cluster);
+    Strongroom__BackupCatalog *catalog = unpack(&strongroom__backup_catalog__descriptor, backups);
     ret->count = 0;
     ret->everywhere = members->n_members > 0 ? state->erasures : 0;
     for (size_t i = 0; i < members->n_members; i++) {
-        const Strongroom__MemberRecord *member = members->members[i];
+        const Strongroom__MemberInfo *member = members->members[i];
         uint64_t destroyed = sr_erasure_member(state, member->id)->destroyed;
         add_holder(ret, member->name, member->id, destroyed, destroyed);
     }
     ret->on_members = ret->everywhere;
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__OffsiteChain *chain = catalog->chain[i];
+        const Strongroom__BackupChain *chain = catalog->chain[i];
         const Strongroom__ErasureTarget *target = sr_erasure_target(state, chain->target);
         if (chain->kind == SR_ARCHIVE_FULL) {
-            add_holder(ret, chain->target, 0, target->destroyed, target->settled);
+            add_holder(ret, chain->target, 0, target->destroyed, target->confirmed);
         }
     }
-    strongroom__cluster_record__free_unpacked(members, NULL);
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__membership__free_unpacked(members, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureRecord *state,
+void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureState *state,
                         struct sr_key_holders *ret)
 {
     struct sr_system_record *cluster = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);

@@ -33,10 +33,10 @@ size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, str
 int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record *system_record, struct sr_err *err);
 void sr_erasure_state_published(struct sr_store *store, const struct sr_system_record *system_record);
 /* The record of @system_record, which was checked; NULL gives an empty one. Free it with sr_erasure_free. */
-Strongroom__ErasureRecord *sr_erasure_unpack(const struct sr_system_record *system_record);
+Strongroom__ErasureState *sr_erasure_unpack(const struct sr_system_record *system_record);
 /* As sr_erasure_holders, by these two parts, which may be NULL. */
 void sr_erasure_holders_of(const struct sr_system_record *cluster, const struct sr_system_record *backups,
-                           const Strongroom__ErasureRecord *state, struct sr_key_holders *ret);
+                           const Strongroom__ErasureState *state, struct sr_key_holders *ret);
 
 /* Apply thread: execute @wanted, which was proposed at @wall_ms. Fails only if the store fails, or
  * with SR_FORMAT when this node acts at a lower feature level. */

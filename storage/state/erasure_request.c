@@ -32,7 +32,7 @@ struct step {
 /* Validate the command, and locate its subject. */
 static enum sr_api_error prepare(struct step *step)
 {
-    const Strongroom__ErasureRecord *state = &step->builder->state;
+    const Strongroom__ErasureState *state = &step->builder->state;
     const Strongroom__ErasureErase *wanted = step->wanted;
     struct sr_bytes subject = sr_bytes_from(wanted->subject);
     if (subject.size == 0 ||
@@ -71,7 +71,7 @@ static void reply_with(const struct step *step, unsigned field, const ProtobufCM
 
 static void remove_hidden(struct step *step)
 {
-    Strongroom__ErasureRecord *state = &step->builder->state;
+    Strongroom__ErasureState *state = &step->builder->state;
     state->n_hidden--;
     for (size_t i = step->position; i < state->n_hidden; i++) {
         state->hidden[i] = state->hidden[i + 1];
@@ -84,7 +84,7 @@ static void remove_hidden(struct step *step)
  * otherwise a put (feed.c). */
 static int announce(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
 {
-    Strongroom__ErasureRecord *state = &step->builder->state;
+    Strongroom__ErasureState *state = &step->builder->state;
     int status = sr_change_rewrite(&step->change, &step->keys, err);
     hidden->records = step->change.events;
     hidden->revision = sr_change_revision(&step->change);
@@ -96,7 +96,7 @@ static int announce(struct step *step, Strongroom__HiddenSubject *hidden, struct
 
 static int check_limits(struct step *step, struct sr_err *err)
 {
-    const Strongroom__ErasureRecord *state = &step->builder->state;
+    const Strongroom__ErasureState *state = &step->builder->state;
     size_t list_bytes = 0;
     for (size_t i = 0; i < state->n_hidden; i++) {
         list_bytes += strongroom__hidden_subject__get_packed_size(state->hidden[i]);
@@ -121,7 +121,7 @@ static int check_limits(struct step *step, struct sr_err *err)
 
 static int hide(struct step *step, struct sr_err *err)
 {
-    Strongroom__ErasureRecord *state = &step->builder->state;
+    Strongroom__ErasureState *state = &step->builder->state;
     Strongroom__HiddenSubject *request = &step->builder->request;
     if (step->hidden != NULL) { /* the first request keeps its requester and its due date */
         reply_with(step, RESPONSE_HIDDEN, &step->hidden->base);
@@ -186,7 +186,7 @@ static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entr
 static int destroy(struct step *step, struct sr_err *err)
 {
     struct erasure_builder *builder = step->builder;
-    Strongroom__ErasureRecord *state = &builder->state;
+    Strongroom__ErasureState *state = &builder->state;
     Strongroom__ErasureEntry *entry = &builder->entry;
     struct sr_subject subject =
         sr_subject_named(sr_view_cipher(step->change.view), step->keys.begin);

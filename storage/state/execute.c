@@ -81,7 +81,7 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
     case STRONGROOM__COMMAND__OPERATION_TXN:
         outcome->error = sr_validate_txn(command->txn);
         if (outcome->error == SR_API_NONE) {
-            status = sr_txn_execute(&change, command->txn, command->txn_work_max, reply,
+            status = sr_txn_execute(&change, command->txn, command->txn_max_cost, reply,
                                     &outcome->error, err);
         }
         sr_count(&store->metrics.txns, 1);
@@ -97,9 +97,9 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
         status = sr_cluster_apply(store, store->applying->hash, command->cluster, reply,
                                   &outcome->error, err);
         break;
-    case STRONGROOM__COMMAND__OPERATION_OFFSITE:
+    case STRONGROOM__COMMAND__OPERATION_BACKUP:
         status =
-            sr_backup_apply(store, store->applying->hash, command->offsite, &outcome->error, err);
+            sr_backup_apply(store, store->applying->hash, command->backup, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         status =

@@ -17,8 +17,8 @@
 /* ---- Sessions ---- */
 
 /* End the sessions that @is_expired says. Returns whether there were any. */
-static bool remove_sessions(Strongroom__SessionsRecord *record,
-                         bool (*is_expired)(const Strongroom__SessionRecord *session, const void *arg),
+static bool remove_sessions(Strongroom__SessionState *record,
+                         bool (*is_expired)(const Strongroom__Session *session, const void *arg),
                          const void *arg)
 {
     size_t kept = 0;
@@ -32,13 +32,13 @@ static bool remove_sessions(Strongroom__SessionsRecord *record,
     return any;
 }
 
-static bool is_of_user(const Strongroom__SessionRecord *session, const void *arg)
+static bool is_of_user(const Strongroom__Session *session, const void *arg)
 {
     return arg == NULL || strcmp(session->user, arg) == 0;
 }
 
 struct expiry_check {
-    const Strongroom__LoginRules *rules;
+    const Strongroom__LoginPolicy *rules;
     uint64_t date_ms;
 };
 
@@ -47,17 +47,17 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-static bool is_long_expired(const Strongroom__SessionRecord *session, const void *arg)
+static bool is_long_expired(const Strongroom__Session *session, const void *arg)
 {
     const struct expiry_check *expiry_check = arg;
     uint64_t idle_ms = time_since(session->used_ms, expiry_check->date_ms);
     uint64_t age_ms = time_since(session->login_ms, expiry_check->date_ms);
-    return idle_ms > expiry_check->rules->token_idle_ms + DAY_MS ||
-           age_ms > expiry_check->rules->token_age_ms + DAY_MS;
+    return idle_ms > expiry_check->rules->token_idle_timeout_ms + DAY_MS ||
+           age_ms > expiry_check->rules->token_max_age_ms + DAY_MS;
 }
 
 /* Make room for one more session of @user. The oldest are first. */
-static void evict_oldest_session(Strongroom__SessionsRecord *record, const char *user)
+static void evict_oldest_session(Strongroom__SessionState *record, const char *user)
 {
     size_t count = 0;
     size_t oldest = 0;
@@ -74,7 +74,7 @@ static void evict_oldest_session(Strongroom__SessionsRecord *record, const char 
     }
 }
 
-static size_t find_failed(const Strongroom__SessionsRecord *record, const char *user)
+static size_t find_failed(const Strongroom__SessionState *record, const char *user)
 {
     size_t at = 0;
     while (at < record->n_failed && strcmp(record->failed[at]->user, user) != 0) {
@@ -83,17 +83,17 @@ static size_t find_failed(const Strongroom__SessionsRecord *record, const char *
     return at;
 }
 
-static bool is_locked(const Strongroom__SessionsRecord *record, const Strongroom__LoginRules *rules,
+static bool is_locked(const Strongroom__SessionState *record, const Strongroom__LoginPolicy *rules,
                       const char *user, uint64_t date_ms)
 {
     size_t at = find_failed(record, user);
-    return rules != NULL && rules->attempts_max > 0 && at < record->n_failed &&
-           record->failed[at]->count >= rules->attempts_max &&
-           time_since(record->failed[at]->last_ms, date_ms) <= rules->lockout_ms;
+    return rules != NULL && rules->max_login_attempts > 0 && at < record->n_failed &&
+           record->failed[at]->count >= rules->max_login_attempts &&
+           time_since(record->failed[at]->last_ms, date_ms) <= rules->lockout_duration_ms;
 }
 
-static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsRecord *record,
-                                const Strongroom__UsersRecord *users,
+static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState *record,
+                                const Strongroom__AuthState *users,
                                 const Strongroom__Login *login, uint64_t date_ms)
 {
     bool found = false;
@@ -101,22 +101,22 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsReco
     if (!users->enabled) {
         return SR_API_AUTH_NOT_ENABLED;
     }
-    if (!found || users->users[at]->since != login->since ||
+    if (!found || users->users[at]->password_revision != login->password_revision ||
         login->token_sha256.len != SR_SESSION_TOKEN_BYTES) {
         return SR_API_AUTHENTICATION_FAILED; /* another password counts by now */
     }
-    if (is_locked(record, users->rules, login->user, date_ms)) {
+    if (is_locked(record, users->policy, login->user, date_ms)) {
         return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
     }
-    if (users->rules != NULL) {
+    if (users->policy != NULL) {
         uint64_t earliest_ms = time_since(login->clock_lead_ms, date_ms);
         (void)remove_sessions(record, is_long_expired,
-                           &(struct expiry_check){.rules = users->rules, .date_ms = earliest_ms});
+                           &(struct expiry_check){.rules = users->policy, .date_ms = earliest_ms});
     }
     evict_oldest_session(record, login->user);
-    Strongroom__SessionRecord *session = sr_arena_alloc(arena, sizeof(*session));
+    Strongroom__Session *session = sr_arena_alloc(arena, sizeof(*session));
     sr_check(session != NULL);
-    strongroom__session_record__init(session);
+    strongroom__session__init(session);
     session->id = ++record->next_id;
     session->token_sha256 = login->token_sha256;
     session->user = login->user;
@@ -130,7 +130,7 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionsReco
 
 /* Both lists are sorted by id: @uses by the node that wrote it, which may be a liar. Then some uses
  * are not found. */
-static bool note_uses(const Strongroom__SessionsRecord *record, const Strongroom__SessionUses *uses)
+static bool note_uses(const Strongroom__SessionState *record, const Strongroom__SessionUses *uses)
 {
     size_t at = 0;
     bool changed = false;
@@ -150,7 +150,7 @@ static bool note_uses(const Strongroom__SessionsRecord *record, const Strongroom
 
 /* ---- Wrong passwords ---- */
 
-static bool forget_failed(Strongroom__SessionsRecord *record, const char *user)
+static bool forget_failed(Strongroom__SessionState *record, const char *user)
 {
     size_t at = find_failed(record, user);
     bool found = at < record->n_failed;
@@ -162,22 +162,22 @@ static bool forget_failed(Strongroom__SessionsRecord *record, const char *user)
 
 /* A lockout that is over starts a new count. While it lasts, nothing is counted: so whoever guesses
  * on does not prolong it, and makes no work. */
-static bool count_failed(struct sr_arena *arena, Strongroom__SessionsRecord *record,
-                         const Strongroom__UsersRecord *users, char *user, uint64_t date_ms)
+static bool count_failed(struct sr_arena *arena, Strongroom__SessionState *record,
+                         const Strongroom__AuthState *users, char *user, uint64_t date_ms)
 {
-    const Strongroom__LoginRules *rules = users->rules;
+    const Strongroom__LoginPolicy *rules = users->policy;
     bool found = false;
     (void)sr_users_find(users, user, &found);
     /* A user with a longer name has no password to guess, and would make the record too large. */
-    if (!found || rules == NULL || rules->attempts_max == 0 ||
+    if (!found || rules == NULL || rules->max_login_attempts == 0 ||
         strlen(user) > SR_USER_NAME_BYTES_MAX) {
         return false;
     }
     size_t at = find_failed(record, user);
     uint32_t count = at < record->n_failed ? record->failed[at]->count : 0;
     bool is_expired = at < record->n_failed &&
-                   time_since(record->failed[at]->last_ms, date_ms) > rules->lockout_ms;
-    if (count >= rules->attempts_max && !is_expired) {
+                   time_since(record->failed[at]->last_ms, date_ms) > rules->lockout_duration_ms;
+    if (count >= rules->max_login_attempts && !is_expired) {
         return false;
     }
     (void)forget_failed(record, user);
@@ -211,8 +211,8 @@ static const char *who_leaves(const Strongroom__AuthChange *change)
     }
 }
 
-enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__SessionsRecord *record,
-                                     const Strongroom__UsersRecord *users,
+enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__SessionState *record,
+                                     const Strongroom__AuthState *users,
                                      const Strongroom__AuthChange *change, uint64_t date_ms,
                                      bool *ret_changed)
 {

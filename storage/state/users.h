@@ -35,13 +35,13 @@ bool sr_access_take(struct sr_access *access, struct sr_system_record *users, st
 /* What the functions below return is valid until the next call of the two above. */
 
 /* The whole record. It is empty before there are users, and its revision is 1. */
-const Strongroom__UsersRecord *sr_access_auth_state(const struct sr_access *access);
+const Strongroom__AuthState *sr_access_auth_state(const struct sr_access *access);
 /* NULL: there is none. */
-const Strongroom__UserRecord *sr_access_user(const struct sr_access *access, const char *name);
-const Strongroom__RoleRecord *sr_access_role(const struct sr_access *access, const char *name);
+const Strongroom__User *sr_access_user(const struct sr_access *access, const char *name);
+const Strongroom__Role *sr_access_role(const struct sr_access *access, const char *name);
 
 struct sr_user_session {
-    const Strongroom__SessionRecord *record;
+    const Strongroom__Session *record;
     /* When the token was last used, as far as the owner of the struct sr_access knows, who writes
      * this. It survives while the record has an earlier date. */
     uint64_t used_ms;
@@ -51,7 +51,7 @@ struct sr_user_session *sr_access_session(const struct sr_access *access,
                                           const uint8_t token_sha256[SR_SESSION_TOKEN_BYTES]);
 /* All of them, sorted by id. */
 const struct sr_user_session *sr_access_sessions(const struct sr_access *access, size_t *ret_count);
-bool sr_login_rules_equal(const Strongroom__LoginRules *a, const Strongroom__LoginRules *b);
+bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b);
 /* Whether the last login of @user has failed. */
 bool sr_access_has_failed(const struct sr_access *access, const char *user);
 /* Whether @user was locked out at @now_ms, a date. */

@@ -23,14 +23,14 @@ size_t sr_user_name_bytes_max(const char *name, bool no_password)
                : SR_USER_NAME_BYTES_MAX;
 }
 
-static Strongroom__UserRecord *find_user(const Strongroom__UsersRecord *record, const char *name)
+static Strongroom__User *find_user(const Strongroom__AuthState *record, const char *name)
 {
     bool found = false;
     size_t at = sr_users_find(record, name, &found);
     return found ? record->users[at] : NULL;
 }
 
-static Strongroom__RoleRecord *find_role(const Strongroom__UsersRecord *record, const char *name)
+static Strongroom__Role *find_role(const Strongroom__AuthState *record, const char *name)
 {
     bool found = false;
     size_t at = sr_users_find_role(record, name, &found);
@@ -39,9 +39,9 @@ static Strongroom__RoleRecord *find_role(const Strongroom__UsersRecord *record, 
 
 /* ---- Users ---- */
 
-static enum sr_api_error enable(Strongroom__UsersRecord *record, bool *ret_changed)
+static enum sr_api_error enable(Strongroom__AuthState *record, bool *ret_changed)
 {
-    const Strongroom__UserRecord *root = find_user(record, SR_ROOT);
+    const Strongroom__User *root = find_user(record, SR_ROOT);
     bool has_role = false;
     if (record->enabled) {
         return SR_API_NONE;
@@ -59,7 +59,7 @@ static enum sr_api_error enable(Strongroom__UsersRecord *record, bool *ret_chang
     return SR_API_NONE;
 }
 
-static enum sr_api_error add_user(struct sr_arena *arena, Strongroom__UsersRecord *record,
+static enum sr_api_error add_user(struct sr_arena *arena, Strongroom__AuthState *record,
                                   const Etcdserverpb__AuthUserAddRequest *request,
                                   bool *ret_changed)
 {
@@ -72,19 +72,19 @@ static enum sr_api_error add_user(struct sr_arena *arena, Strongroom__UsersRecor
     if (found || strlen(request->name) > sr_user_name_bytes_max(request->name, no_password)) {
         return found ? SR_API_USER_EXISTS : SR_API_USER_NAME_TOO_LONG;
     }
-    Strongroom__UserRecord *user = sr_arena_alloc(arena, sizeof(*user));
+    Strongroom__User *user = sr_arena_alloc(arena, sizeof(*user));
     sr_check(user != NULL);
-    strongroom__user_record__init(user);
+    strongroom__user__init(user);
     user->name = request->name;
     user->no_password = no_password;
     user->hash = user->no_password ? user->hash : request->hashedpassword;
-    user->since = record->revision + 1;
+    user->password_revision = record->revision + 1;
     record->users = sr_users_insert(arena, record->users, record->n_users++, at, user);
     *ret_changed = true;
     return SR_API_NONE;
 }
 
-static enum sr_api_error delete_user(Strongroom__UsersRecord *record, const char *name,
+static enum sr_api_error delete_user(Strongroom__AuthState *record, const char *name,
                                      bool *ret_changed)
 {
     bool found = false;
@@ -100,25 +100,25 @@ static enum sr_api_error delete_user(Strongroom__UsersRecord *record, const char
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_password(const Strongroom__UsersRecord *record,
+static enum sr_api_error change_password(const Strongroom__AuthState *record,
                                          const Etcdserverpb__AuthUserChangePasswordRequest *request,
                                          bool *ret_changed)
 {
-    Strongroom__UserRecord *user = find_user(record, request->name);
+    Strongroom__User *user = find_user(record, request->name);
     if (user == NULL) {
         return SR_API_USER_NOT_FOUND;
     }
     user->hash = user->no_password ? user->hash : request->hashedpassword;
-    user->since = record->revision + 1;
+    user->password_revision = record->revision + 1;
     *ret_changed = true;
     return SR_API_NONE;
 }
 
-static enum sr_api_error grant_role(struct sr_arena *arena, const Strongroom__UsersRecord *record,
+static enum sr_api_error grant_role(struct sr_arena *arena, const Strongroom__AuthState *record,
                                     const Etcdserverpb__AuthUserGrantRoleRequest *request,
                                     bool *ret_changed)
 {
-    Strongroom__UserRecord *user = find_user(record, request->user);
+    Strongroom__User *user = find_user(record, request->user);
     bool found = false;
     if (user == NULL) {
         return SR_API_USER_NOT_FOUND;
@@ -134,11 +134,11 @@ static enum sr_api_error grant_role(struct sr_arena *arena, const Strongroom__Us
     return SR_API_NONE;
 }
 
-static enum sr_api_error revoke_role(const Strongroom__UsersRecord *record,
+static enum sr_api_error revoke_role(const Strongroom__AuthState *record,
                                      const Etcdserverpb__AuthUserRevokeRoleRequest *request,
                                      bool *ret_changed)
 {
-    Strongroom__UserRecord *user = find_user(record, request->name);
+    Strongroom__User *user = find_user(record, request->name);
     bool found = false;
     if (record->enabled && strcmp(request->name, SR_ROOT) == 0 &&
         strcmp(request->role, SR_ROOT) == 0) {
@@ -158,7 +158,7 @@ static enum sr_api_error revoke_role(const Strongroom__UsersRecord *record,
 
 /* ---- Roles ---- */
 
-static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__UsersRecord *record,
+static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__AuthState *record,
                                   char *name, bool *ret_changed)
 {
     bool found = false;
@@ -169,9 +169,9 @@ static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__UsersRecor
     if (found || is_too_long(name)) {
         return found ? SR_API_ROLE_EXISTS : SR_API_USER_NAME_TOO_LONG;
     }
-    Strongroom__RoleRecord *role = sr_arena_alloc(arena, sizeof(*role));
+    Strongroom__Role *role = sr_arena_alloc(arena, sizeof(*role));
     sr_check(role != NULL);
-    strongroom__role_record__init(role);
+    strongroom__role__init(role);
     role->name = name;
     record->roles = sr_users_insert(arena, record->roles, record->n_roles++, at, role);
     *ret_changed = true;
@@ -179,7 +179,7 @@ static enum sr_api_error add_role(struct sr_arena *arena, Strongroom__UsersRecor
 }
 
 /* Its users lose it, too. */
-static enum sr_api_error delete_role(Strongroom__UsersRecord *record, const char *name,
+static enum sr_api_error delete_role(Strongroom__AuthState *record, const char *name,
                                      bool *ret_changed)
 {
     bool found = false;
@@ -192,7 +192,7 @@ static enum sr_api_error delete_role(Strongroom__UsersRecord *record, const char
     }
     sr_users_remove(record->roles, record->n_roles--, at);
     for (size_t i = 0; i < record->n_users; i++) {
-        Strongroom__UserRecord *user = record->users[i];
+        Strongroom__User *user = record->users[i];
         size_t role_at = sr_users_find_name(user->roles, user->n_roles, name, &found);
         if (found) {
             sr_users_remove(user->roles, user->n_roles--, role_at);
@@ -208,7 +208,7 @@ static struct sr_bytes bytes_of(ProtobufCBinaryData data)
 }
 
 /* The place of the permission for exactly this interval, or where it belongs. */
-static size_t find_permission(const Strongroom__RoleRecord *role, struct sr_bytes key,
+static size_t find_permission(const Strongroom__Role *role, struct sr_bytes key,
                               struct sr_bytes range_end, bool *ret_found)
 {
     *ret_found = false;
@@ -231,11 +231,11 @@ static bool is_interval(struct sr_bytes key, struct sr_bytes range_end)
 }
 
 static enum sr_api_error
-grant_permission(struct sr_arena *arena, const Strongroom__UsersRecord *record,
+grant_permission(struct sr_arena *arena, const Strongroom__AuthState *record,
                  const Etcdserverpb__AuthRoleGrantPermissionRequest *request, bool *ret_changed)
 {
     Authpb__Permission *permission = request->perm;
-    Strongroom__RoleRecord *role = find_role(record, request->name);
+    Strongroom__Role *role = find_role(record, request->name);
     bool found = false;
     if (permission == NULL) {
         return SR_API_PERMISSION_NOT_GIVEN;
@@ -260,10 +260,10 @@ grant_permission(struct sr_arena *arena, const Strongroom__UsersRecord *record,
 }
 
 static enum sr_api_error
-revoke_permission(const Strongroom__UsersRecord *record,
+revoke_permission(const Strongroom__AuthState *record,
                   const Etcdserverpb__AuthRoleRevokePermissionRequest *request, bool *ret_changed)
 {
-    Strongroom__RoleRecord *role = find_role(record, request->role);
+    Strongroom__Role *role = find_role(record, request->role);
     bool found = false;
     if (role == NULL) {
         return SR_API_ROLE_NOT_FOUND;
@@ -279,17 +279,17 @@ revoke_permission(const Strongroom__UsersRecord *record,
 
 /* ---- All of them ---- */
 
-bool sr_login_rules_equal(const Strongroom__LoginRules *a, const Strongroom__LoginRules *b)
+bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b)
 {
-    return a != NULL && b != NULL && a->password_length == b->password_length &&
-           a->password_classes == b->password_classes && a->attempts_max == b->attempts_max &&
-           a->lockout_ms == b->lockout_ms && a->token_idle_ms == b->token_idle_ms &&
-           a->token_age_ms == b->token_age_ms && a->required == b->required;
+    return a != NULL && b != NULL && a->password_min_length == b->password_min_length &&
+           a->password_min_classes == b->password_min_classes && a->max_login_attempts == b->max_login_attempts &&
+           a->lockout_duration_ms == b->lockout_duration_ms && a->token_idle_timeout_ms == b->token_idle_timeout_ms &&
+           a->token_max_age_ms == b->token_max_age_ms && a->required == b->required;
 }
 
 /* Enable authentication, and first create the user root or grant it its role if necessary. A new
  * root has no password yet, so only a certificate with that name is accepted for it. */
-static void enable_with_root(struct sr_arena *arena, Strongroom__UsersRecord *record)
+static void enable_with_root(struct sr_arena *arena, Strongroom__AuthState *record)
 {
     static char root[] = SR_ROOT;
     Etcdserverpb__AuthUserAddRequest add = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
@@ -302,11 +302,11 @@ static void enable_with_root(struct sr_arena *arena, Strongroom__UsersRecord *re
     record->enabled = true;
 }
 
-static enum sr_api_error set_rules(struct sr_arena *arena, Strongroom__UsersRecord *record,
-                                   Strongroom__LoginRules *rules, bool *ret_changed)
+static enum sr_api_error set_rules(struct sr_arena *arena, Strongroom__AuthState *record,
+                                   Strongroom__LoginPolicy *rules, bool *ret_changed)
 {
-    *ret_changed = !sr_login_rules_equal(record->rules, rules);
-    record->rules = rules;
+    *ret_changed = !sr_login_rules_equal(record->policy, rules);
+    record->policy = rules;
     if (rules->required && !record->enabled) {
         enable_with_root(arena, record);
         *ret_changed = true;
@@ -315,9 +315,9 @@ static enum sr_api_error set_rules(struct sr_arena *arena, Strongroom__UsersReco
     return SR_API_NONE;
 }
 
-static enum sr_api_error disable(Strongroom__UsersRecord *record, bool *ret_changed)
+static enum sr_api_error disable(Strongroom__AuthState *record, bool *ret_changed)
 {
-    if (record->rules != NULL && record->rules->required) {
+    if (record->policy != NULL && record->policy->required) {
         return SR_API_AUTH_REQUIRED;
     }
     *ret_changed = record->enabled;
@@ -325,7 +325,7 @@ static enum sr_api_error disable(Strongroom__UsersRecord *record, bool *ret_chan
     return SR_API_NONE;
 }
 
-static enum sr_api_error change_one(struct sr_arena *arena, Strongroom__UsersRecord *record,
+static enum sr_api_error change_one(struct sr_arena *arena, Strongroom__AuthState *record,
                                     const Strongroom__AuthChange *change, bool *ret_changed)
 {
     switch (change->change_case) {
@@ -351,14 +351,14 @@ static enum sr_api_error change_one(struct sr_arena *arena, Strongroom__UsersRec
         return grant_permission(arena, record, change->role_grant, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE:
         return revoke_permission(record, change->role_revoke, ret_changed);
-    case STRONGROOM__AUTH_CHANGE__CHANGE_RULES:
-        return set_rules(arena, record, change->rules, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_POLICY:
+        return set_rules(arena, record, change->policy, ret_changed);
     default:
         return SR_API_NONE; /* a matter of the sessions */
     }
 }
 
-enum sr_api_error sr_users_change(struct sr_arena *arena, Strongroom__UsersRecord *record,
+enum sr_api_error sr_users_change(struct sr_arena *arena, Strongroom__AuthState *record,
                                   const Strongroom__AuthChange *change, bool *ret_changed)
 {
     record->revision = record->epoch == 0 ? 1 : record->revision;

@@ -16,20 +16,20 @@
 /* Change @record as @change says. *ret_changed: whether anything has changed; only then epoch and
  * revision may have. Returns the error for the client, as etcd does, and then nothing has changed.
  */
-enum sr_api_error sr_users_change(struct sr_arena *arena, Strongroom__UsersRecord *record,
+enum sr_api_error sr_users_change(struct sr_arena *arena, Strongroom__AuthState *record,
                                   const Strongroom__AuthChange *change, bool *ret_changed);
 
 /* The same for the sessions. @users is the record after @change, @date_ms the date of the
  * command. */
-enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__SessionsRecord *record,
-                                     const Strongroom__UsersRecord *users,
+enum sr_api_error sr_sessions_change(struct sr_arena *arena, Strongroom__SessionState *record,
+                                     const Strongroom__AuthState *users,
                                      const Strongroom__AuthChange *change, uint64_t date_ms,
                                      bool *ret_changed);
 
 /* The place of @name among the users or roles of @record, or where it belongs. *ret_found: it is
  * there. */
-size_t sr_users_find(const Strongroom__UsersRecord *record, const char *name, bool *ret_found);
-size_t sr_users_find_role(const Strongroom__UsersRecord *record, const char *name, bool *ret_found);
+size_t sr_users_find(const Strongroom__AuthState *record, const char *name, bool *ret_found);
+size_t sr_users_find_role(const Strongroom__AuthState *record, const char *name, bool *ret_found);
 /* The same in a sorted list of names. */
 size_t sr_users_find_name(char *const *names, size_t count, const char *name, bool *ret_found);
 

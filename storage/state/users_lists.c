@@ -25,7 +25,7 @@ void sr_users_remove(void *list, size_t count, size_t at)
     memmove(items + at, items + at + 1, (count - at - 1) * sizeof(void *));
 }
 
-size_t sr_users_find(const Strongroom__UsersRecord *record, const char *name, bool *ret_found)
+size_t sr_users_find(const Strongroom__AuthState *record, const char *name, bool *ret_found)
 {
     size_t from = 0;
     size_t until = record->n_users;
@@ -41,7 +41,7 @@ size_t sr_users_find(const Strongroom__UsersRecord *record, const char *name, bo
     return from;
 }
 
-size_t sr_users_find_role(const Strongroom__UsersRecord *record, const char *name, bool *ret_found)
+size_t sr_users_find_role(const Strongroom__AuthState *record, const char *name, bool *ret_found)
 {
     size_t at = 0;
     while (at < record->n_roles && strcmp(record->roles[at]->name, name) < 0) {

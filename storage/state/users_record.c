@@ -24,7 +24,7 @@ static void *unpack_record(struct sr_arena *arena, const ProtobufCMessageDescrip
 }
 
 /* Whether the lists are sorted, since they are searched that way. */
-static bool is_users_record(const Strongroom__UsersRecord *record)
+static bool is_users_record(const Strongroom__AuthState *record)
 {
     for (size_t i = 1; i < record->n_users; i++) {
         if (strcmp(record->users[i - 1]->name, record->users[i]->name) >= 0) {
@@ -39,10 +39,10 @@ static bool is_users_record(const Strongroom__UsersRecord *record)
     return record->epoch > 0;
 }
 
-static bool is_sessions_record(const Strongroom__SessionsRecord *record)
+static bool is_sessions_record(const Strongroom__SessionState *record)
 {
     for (size_t i = 0; i < record->n_sessions; i++) {
-        const Strongroom__SessionRecord *session = record->sessions[i];
+        const Strongroom__Session *session = record->sessions[i];
         if (session->token_sha256.len != SR_SESSION_TOKEN_BYTES || session->id > record->next_id ||
             (i > 0 && session->id <= record->sessions[i - 1]->id)) {
             return false;
@@ -56,8 +56,8 @@ int sr_users_state_check(const struct sr_store *store, struct sr_system_record *
     (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
-    const Strongroom__UsersRecord *record =
-        unpack_record(&arena, &strongroom__users_record__descriptor, system_record);
+    const Strongroom__AuthState *record =
+        unpack_record(&arena, &strongroom__auth_state__descriptor, system_record);
     int status = SR_OK;
     if (record == NULL || !is_users_record(record)) {
         status = sr_err_set(err, SR_CORRUPT, "the record of users and roles: malformed");
@@ -74,8 +74,8 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
     (void)store;
     struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
-    const Strongroom__SessionsRecord *record =
-        unpack_record(&arena, &strongroom__sessions_record__descriptor, system_record);
+    const Strongroom__SessionState *record =
+        unpack_record(&arena, &strongroom__session_state__descriptor, system_record);
     int status = SR_OK;
     if (record == NULL || !is_sessions_record(record)) {
         status = sr_err_set(err, SR_CORRUPT, "the record of sessions: malformed");
@@ -103,10 +103,10 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
                       const Strongroom__AuthChange *change, uint64_t date_ms,
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
-    Strongroom__UsersRecord *users =
-        unpack_record(arena, &strongroom__users_record__descriptor, store->system_records[SR_SYSTEM_USERS]);
-    Strongroom__SessionsRecord *sessions = unpack_record(
-        arena, &strongroom__sessions_record__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
+    Strongroom__AuthState *users =
+        unpack_record(arena, &strongroom__auth_state__descriptor, store->system_records[SR_SYSTEM_USERS]);
+    Strongroom__SessionState *sessions = unpack_record(
+        arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
     bool users_changed = false;
     bool sessions_changed = false;
     int status = SR_OK;

@@ -50,8 +50,8 @@ static uint8_t hashes[TOKENS][SR_TOKEN_HASH_BYTES];
 
 /* A record of its own for each draw, whose pointers are to what is above. */
 struct drawn {
-    Strongroom__MemberRecord member;
-    Strongroom__AlarmRecord alarm;
+    Strongroom__MemberInfo member;
+    Strongroom__AlarmInfo alarm;
     Strongroom__MemberAddress address;
     char *client_urls[SR_CLIENT_URLS_MAX + 1];
 };
@@ -63,8 +63,8 @@ static uint64_t draw_id(uint8_t byte)
 
 static void draw_member(const uint8_t *op, struct drawn *ret)
 {
-    Strongroom__MemberRecord *member = &ret->member;
-    strongroom__member_record__init(member);
+    Strongroom__MemberInfo *member = &ret->member;
+    strongroom__member_info__init(member);
     member->id = draw_id(op[1]);
     member->name = names[op[2] % COUNT(names)];
     member->zone = names[op[2] / 16 % COUNT(names)];
@@ -84,11 +84,11 @@ static void draw_member(const uint8_t *op, struct drawn *ret)
 }
 
 /* A first record: each op from here on is one of its members. Returns how many bytes it used. */
-static size_t draw_init(const uint8_t *data, size_t size, Strongroom__ClusterRecord *record,
-                        struct drawn *drawn, Strongroom__MemberRecord **members)
+static size_t draw_init(const uint8_t *data, size_t size, Strongroom__Membership *record,
+                        struct drawn *drawn, Strongroom__MemberInfo **members)
 {
     size_t count = data[1] % (SR_MEMBERS_MAX + 2);
-    strongroom__cluster_record__init(record);
+    strongroom__membership__init(record);
     for (size_t i = 0; i < count && (i + 2) * OP_BYTES <= size; i++) {
         draw_member(data + (i + 1) * OP_BYTES, &drawn[i]);
         members[record->n_members++] = &drawn[i].member;
@@ -100,11 +100,11 @@ static size_t draw_init(const uint8_t *data, size_t size, Strongroom__ClusterRec
 /* ---- Applying ---- */
 
 struct run {
-    Strongroom__ClusterRecord *record; /* unpacked with the system's allocator */
+    Strongroom__Membership *record; /* unpacked with the system's allocator */
     uint64_t index;
 };
 
-static size_t count_learners(const Strongroom__ClusterRecord *record)
+static size_t count_learners(const Strongroom__Membership *record)
 {
     size_t count = 0;
     for (size_t i = 0; i < record->n_members; i++) {
@@ -113,8 +113,8 @@ static size_t count_learners(const Strongroom__ClusterRecord *record)
     return count;
 }
 
-static void check_next(const Strongroom__ClusterRecord *before,
-                       const Strongroom__ClusterRecord *after,
+static void check_next(const Strongroom__Membership *before,
+                       const Strongroom__Membership *after,
                        const Strongroom__ClusterChange *change)
 {
     size_t learners = count_learners(before);
@@ -133,18 +133,18 @@ static void check_next(const Strongroom__ClusterRecord *before,
 static enum sr_api_error apply_copy(const struct run *run, const Strongroom__ClusterChange *change,
                                     struct sr_buf *ret_packed)
 {
-    size_t size = strongroom__cluster_record__get_packed_size(run->record);
+    size_t size = strongroom__membership__get_packed_size(run->record);
     struct sr_buf record = {0};
     struct sr_buf packed = {0};
-    strongroom__cluster_record__pack(run->record, sr_buf_extend(&record, size));
+    strongroom__membership__pack(run->record, sr_buf_extend(&record, size));
     size_t change_size = strongroom__cluster_change__get_packed_size(change);
     strongroom__cluster_change__pack(change, sr_buf_extend(&packed, change_size));
-    Strongroom__ClusterRecord *own = strongroom__cluster_record__unpack(NULL, size, record.data);
+    Strongroom__Membership *own = strongroom__membership__unpack(NULL, size, record.data);
     Strongroom__ClusterChange *told =
         strongroom__cluster_change__unpack(NULL, change_size, packed.data);
     sr_check(own != NULL && told != NULL);
     enum sr_api_error error = sr_cluster_change(own, told, run->index, ret_packed);
-    strongroom__cluster_record__free_unpacked(own, NULL);
+    strongroom__membership__free_unpacked(own, NULL);
     strongroom__cluster_change__free_unpacked(told, NULL);
     sr_buf_close(&record);
     sr_buf_close(&packed);
@@ -162,9 +162,9 @@ static void apply(struct run *run, const Strongroom__ClusterChange *change)
     sr_check(sr_bytes_equal((struct sr_bytes){packed.data, packed.size},
                             (struct sr_bytes){again.data, again.size}));
     sr_check(error == SR_API_NONE || packed.size == 0);
-    Strongroom__ClusterRecord *before = run->record;
+    Strongroom__Membership *before = run->record;
     if (packed.size > 0) {
-        run->record = strongroom__cluster_record__unpack(NULL, packed.size, packed.data);
+        run->record = strongroom__membership__unpack(NULL, packed.size, packed.data);
         sr_check(run->record != NULL);
         check_next(before, run->record, change);
     }
@@ -172,7 +172,7 @@ static void apply(struct run *run, const Strongroom__ClusterChange *change)
         sr_cluster_pack_response(before, run->record, change, &body);
     }
     if (before != run->record) {
-        strongroom__cluster_record__free_unpacked(before, NULL);
+        strongroom__membership__free_unpacked(before, NULL);
     }
     sr_buf_close(&packed);
     sr_buf_close(&again);
@@ -183,9 +183,9 @@ static void apply(struct run *run, const Strongroom__ClusterChange *change)
 static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
 {
     static struct drawn drawn[SR_MEMBERS_MAX + 2];
-    Strongroom__MemberRecord *members[SR_MEMBERS_MAX + 2];
-    Strongroom__ClusterRecord init;
-    Strongroom__Check check = STRONGROOM__CHECK__INIT;
+    Strongroom__MemberInfo *members[SR_MEMBERS_MAX + 2];
+    Strongroom__Membership init;
+    Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     size_t used = 0;
     change.change_case = (Strongroom__ClusterChange__ChangeCase)(3 + (op[0] & 0x0f) % 10);
@@ -195,7 +195,7 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
     } else {
         draw_member(op, &drawn[0]);
     }
-    strongroom__alarm_record__init(&drawn[0].alarm);
+    strongroom__alarm_info__init(&drawn[0].alarm);
     strongroom__member_address__init(&drawn[0].address);
     drawn[0].alarm.member_id = drawn[0].address.id = draw_id(op[1]);
     drawn[0].alarm.alarm = op[2] % 4;
@@ -230,18 +230,18 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
 
 /* ---- Asking for a place ---- */
 
-static void welcome(const Strongroom__ClusterRecord *record, uint64_t member)
+static void welcome(const Strongroom__Membership *record, uint64_t member)
 {
     Strongroom__JoinReply reply;
     strongroom__join_reply__init(&reply);
     reply.cluster_id = 1;
     reply.member_id = member;
-    size_t size = strongroom__cluster_record__get_packed_size(record);
+    size_t size = strongroom__membership__get_packed_size(record);
     struct sr_buf packed = {0};
-    strongroom__cluster_record__pack(record, sr_buf_extend(&packed, size));
-    reply.record = strongroom__cluster_record__unpack(NULL, size, packed.data);
+    strongroom__membership__pack(record, sr_buf_extend(&packed, size));
+    reply.membership = strongroom__membership__unpack(NULL, size, packed.data);
     sr_check(sr_joined_check(&reply, NULL) == SR_OK);
-    strongroom__cluster_record__free_unpacked(reply.record, NULL);
+    strongroom__membership__free_unpacked(reply.membership, NULL);
     sr_buf_close(&packed);
 }
 
@@ -265,8 +265,8 @@ static void join(struct run *run, const Strongroom__JoinRequest *request, bool h
     if (at == run->record->n_members || run->record->epoch == 0) {
         return;
     }
-    Strongroom__MemberRecord own;
-    strongroom__member_record__init(&own);
+    Strongroom__MemberInfo own;
+    strongroom__member_info__init(&own);
     own.id = run->record->members[at]->id;
     own.name = request->name;
     own.zone = request->zone;
@@ -309,7 +309,7 @@ static void join_op(struct run *run, const uint8_t *op)
 
 static void run_ops(const uint8_t *data, size_t size)
 {
-    struct run run = {.record = strongroom__cluster_record__unpack(NULL, 0, NULL)};
+    struct run run = {.record = strongroom__membership__unpack(NULL, 0, NULL)};
     for (unsigned i = 0; i < OPS_MAX && size >= OP_BYTES; i++) {
         size_t used = OP_BYTES;
         if ((data[0] & 0xc0) == 0xc0) {
@@ -320,7 +320,7 @@ static void run_ops(const uint8_t *data, size_t size)
         data += used;
         size -= used;
     }
-    strongroom__cluster_record__free_unpacked(run.record, NULL);
+    strongroom__membership__free_unpacked(run.record, NULL);
 }
 
 static void run_packed(const uint8_t *data, size_t size)
@@ -333,9 +333,9 @@ static void run_packed(const uint8_t *data, size_t size)
         return;
     }
     struct run run = {.record = NULL};
-    if (sr_message_check(&strongroom__cluster_record__descriptor, packed.data, packed.size, NULL) ==
+    if (sr_message_check(&strongroom__membership__descriptor, packed.data, packed.size, NULL) ==
         SR_OK) { /* as storage/state/cluster_record.c takes it */
-        run.record = strongroom__cluster_record__unpack(NULL, packed.size, packed.data);
+        run.record = strongroom__membership__unpack(NULL, packed.size, packed.data);
     }
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     if (run.record != NULL && sr_membership_is_valid(run.record)) {
@@ -353,7 +353,7 @@ static void run_packed(const uint8_t *data, size_t size)
     }
     sr_arena_close(&arena);
     if (run.record != NULL) {
-        strongroom__cluster_record__free_unpacked(run.record, NULL);
+        strongroom__membership__free_unpacked(run.record, NULL);
     }
 }
 

@@ -68,7 +68,7 @@ static void answer_hello(Strongroom__Hello *hello)
 static void say_chunk(uint64_t number, bool is_said)
 {
     struct sr_err err;
-    Strongroom__ImageChunk chunk = STRONGROOM__IMAGE_CHUNK__INIT;
+    Strongroom__SnapshotChunk chunk = STRONGROOM__SNAPSHOT_CHUNK__INIT;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     if (number == 0) {
         memset(sender.content, 0, sizeof(sender.content));
@@ -78,16 +78,16 @@ static void say_chunk(uint64_t number, bool is_said)
     chunk.length = (uint32_t)sender.chunk[number].size;
     chunk.content = (ProtobufCBinaryData){sizeof(sender.content), sender.content};
     chunk.last = number + 1 == sender.chunks;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_CHUNK;
-    envelope.image_chunk = &chunk;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK;
+    envelope.snapshot_chunk = &chunk;
     if (is_said) {
         say(&envelope, sender.chunk[number]);
     }
 }
 
-static void answer_request(const Strongroom__ImageRequest *request)
+static void answer_request(const Strongroom__SnapshotRequest *request)
 {
-    Strongroom__ImageBegin begin = STRONGROOM__IMAGE_BEGIN__INIT;
+    Strongroom__SnapshotBegin begin = STRONGROOM__SNAPSHOT_BEGIN__INIT;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     struct sr_snapshot_position position = {0};
     if (request->position.len == SR_SNAPSHOT_POSITION_BYTES) {
@@ -95,8 +95,8 @@ static void answer_request(const Strongroom__ImageRequest *request)
     }
     begin.resumed = position.chunk > 0 && !sender.begins_anew;
     begin.bytes = sender.input.size;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_BEGIN;
-    envelope.image_begin = &begin;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN;
+    envelope.snapshot_begin = &begin;
     say(&envelope, (struct sr_bytes){NULL, 0});
     uint64_t first = begin.resumed ? position.chunk : 0;
     uint64_t end = sender.is_cut ? sender.chunks / 2 : sender.chunks;
@@ -121,7 +121,7 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
             sr_buf_append(&blocking->in, sender.input.data, sender.input.size);
         }
     } else if (!sender.is_bad_hello && !sender.is_raw) {
-        answer_request(frame.envelope->image_request);
+        answer_request(frame.envelope->snapshot_request);
     }
     sr_arena_close(&arena);
     return SR_OK;

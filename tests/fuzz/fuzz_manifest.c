@@ -39,7 +39,7 @@ static void read_signed(const char *label, struct sr_bytes payload, bool proof)
 {
     struct sr_buf file = {0};
     uint8_t key[1][SR_SIGNING_BYTES];
-    Strongroom__Proof *read = NULL;
+    Strongroom__RestoreTestResult *read = NULL;
     struct sr_err err;
     sr_check(sr_ed25519_public(seed, key[0], &err) == SR_OK);
     sr_check(sr_signed_pack(label, seed, payload, &file, &err) == SR_OK);
@@ -48,7 +48,7 @@ static void read_signed(const char *label, struct sr_bytes payload, bool proof)
         read_file(bytes);
     } else if (sr_test_result_open(bytes, 0, (const uint8_t(*)[SR_SIGNING_BYTES])key, 1, &read, &err) ==
                SR_OK) {
-        strongroom__proof__free_unpacked(read, NULL);
+        strongroom__restore_test_result__free_unpacked(read, NULL);
     }
     sr_buf_close(&file);
 }

@@ -53,7 +53,7 @@ struct place {
     char address[24];
     char url[32];
     char *urls[1];
-    Strongroom__MemberRecord record;
+    Strongroom__MemberInfo record;
 };
 
 static void place_init(struct place *place, size_t at, bool taken, bool voter)
@@ -63,7 +63,7 @@ static void place_init(struct place *place, size_t at, bool taken, bool voter)
     snprintf(place->address, sizeof(place->address), "10.0.0.%u:7000", (unsigned)at + 1);
     snprintf(place->url, sizeof(place->url), "https://10.0.0.%u:2379", (unsigned)at + 1);
     place->urls[0] = place->url;
-    strongroom__member_record__init(&place->record);
+    strongroom__member_info__init(&place->record);
     place->record.id = at + 1;
     place->record.name = place->name;
     place->record.zone = zone;
@@ -88,8 +88,8 @@ static void propose(struct world *world, struct member *member, Strongroom__Clus
 static void ask_init(struct world *world, struct member *member)
 {
     struct place places[WORLD_MEMBERS_MAX];
-    Strongroom__MemberRecord *members[WORLD_MEMBERS_MAX];
-    Strongroom__ClusterRecord init = STRONGROOM__CLUSTER_RECORD__INIT;
+    Strongroom__MemberInfo *members[WORLD_MEMBERS_MAX];
+    Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     for (size_t i = 0; i < world->roster.initial_members; i++) {
         place_init(&places[i], i, true, true);
@@ -163,7 +163,7 @@ static void ask_something(struct world *world, struct member *member)
 
 static struct roster_record record_of(struct member *member)
 {
-    Strongroom__ClusterRecord *from = NULL;
+    Strongroom__Membership *from = NULL;
     struct sr_err err;
     struct roster_record record = {0};
     sr_check(sr_store_membership(member->store, &from, &err) == SR_OK);
@@ -175,7 +175,7 @@ static struct roster_record record_of(struct member *member)
     for (size_t i = 0; i < from->n_removed; i++) {
         record.removed |= bit((size_t)from->removed[i] - 1);
     }
-    strongroom__cluster_record__free_unpacked(from, NULL);
+    strongroom__membership__free_unpacked(from, NULL);
     return record;
 }
 

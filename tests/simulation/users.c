@@ -207,14 +207,14 @@ static bool identify(struct user *user, Strongroom__Caller *ret)
     uint8_t hash[SR_SESSION_TOKEN_BYTES];
     (void)sr_access_catch_up(access, user->member->store);
     users_token_hash(user->token, hash);
-    const Strongroom__UserRecord *record = sr_access_user(access, users_name(user->call.user));
+    const Strongroom__User *record = sr_access_user(access, users_name(user->call.user));
     if (record == NULL || !sr_access_auth_state(access)->enabled ||
         (has_token && sr_access_session(access, hash) == NULL)) {
         return false;
     }
     user->call.password = logs_in ? strtoull(record->hash, NULL, 10) : user->call.password;
     ret->user = record->name;
-    ret->since = logs_in || has_token ? record->since : 0;
+    ret->password_revision = logs_in || has_token ? record->password_revision : 0;
     return true;
 }
 
@@ -227,7 +227,7 @@ static void propose_directly(struct world *world, struct user *user)
         return;
     }
     if (world_has_bug(world, WORLD_BUG_OLD_PASSWORD) && user->call.kind != CALL_LOGIN) {
-        caller->since = 0;
+        caller->password_revision = 0;
     }
     if (world_has_bug(world, WORLD_BUG_GATE_ONLY) && user->call.kind != CALL_LOGIN &&
         rights_permit(&world->users.rights, &user->call)) {

@@ -237,7 +237,7 @@ static Strongroom__AuthChange *change_of(struct draft *draft, const Strongroom__
         change->change_case = STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN;
         change->login = MAKE(draft, strongroom__login);
         change->login->user = caller->user;
-        change->login->since = caller->since;
+        change->login->password_revision = caller->password_revision;
         users_token_hash(draft->call->number, draft->token_hash);
         change->login->token_sha256 =
             (ProtobufCBinaryData){sizeof(draft->token_hash), draft->token_hash};

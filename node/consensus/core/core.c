@@ -216,8 +216,8 @@ static void receive(struct sr_core *core, struct sr_core_peer *peer, const struc
     case STRONGROOM__ENVELOPE__MESSAGE_ROLLBACK_CHECK:
         sr_core_rollback_received(core, peer, envelope->rollback_check);
         break;
-    case STRONGROOM__ENVELOPE__MESSAGE_IMAGE_NEEDED:
-        sr_core_snapshot_needed(core, peer, envelope->image_needed);
+    case STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_NEEDED:
+        sr_core_snapshot_needed(core, peer, envelope->snapshot_needed);
         break;
     default:
         sr_core_decode(core, peer, frame);

@@ -115,7 +115,7 @@ void sr_core_forward_replied(struct sr_core *core, struct sr_core_peer *peer,
     }
     sr_check(core->batches.forwards > 0);
     core->batches.forwards--;
-    if (!reply->refused) {
+    if (!reply->rejected) {
         batch->placed = true;
         batch->index = reply->index;
         batch->term = reply->term;
@@ -149,7 +149,7 @@ void sr_core_forward_reply(struct sr_core *core, const struct sr_core_forwarded 
     }
     Strongroom__ForwardReply reply = STRONGROOM__FORWARD_REPLY__INIT;
     reply.batch = forwarded->id;
-    reply.refused = batch == NULL;
+    reply.rejected = batch == NULL;
     reply.busy = busy;
     if (batch != NULL) {
         sr_core_commits_await(peer, batch->index);

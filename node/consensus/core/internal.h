@@ -85,7 +85,7 @@ void sr_core_retention_turn(struct sr_core *core);
 /* Up to where the log may be released; at most @index. */
 uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index);
 void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *peer,
-                             const Strongroom__ImageNeeded *message);
+                             const Strongroom__SnapshotNeeded *message);
 
 /* election.c */
 void sr_core_election_tick(struct sr_core *core); /* call it before libraft's tick */

@@ -117,14 +117,14 @@ bool sr_core_leases_add_query(struct sr_core *core, struct sr_read *read)
 bool sr_core_leases_reply_is_complete(const struct sr_core *core, const Strongroom__ReadIndexReply *reply)
 {
     const struct sr_core_lease_queries *lease_queries = &core->reads.lease_queries;
-    return reply->n_looked * sizeof(int64_t) == lease_queries->ids[0].size &&
+    return reply->n_queried * sizeof(int64_t) == lease_queries->ids[0].size &&
            reply->n_renewed * sizeof(int64_t) == lease_queries->ids[1].size;
 }
 
 void sr_core_leases_copy_reply(struct sr_read *read, const Strongroom__ReadIndexReply *reply)
 {
     for (size_t i = 0; i < read->lease_count; i++) {
-        const uint64_t *left_ms = read->renews ? reply->renewed : reply->looked;
+        const uint64_t *left_ms = read->renews ? reply->renewed : reply->queried;
         read->leases[i].left_ms = left_ms[read->position + i];
     }
 }
@@ -136,8 +136,8 @@ void sr_core_lease_queries_set(struct sr_core_lease_queries *lease_queries,
 {
     sr_buf_clear(&lease_queries->ids[0]);
     sr_buf_clear(&lease_queries->ids[1]);
-    if (message->n_look + message->n_renew <= SR_LEASES_ASKED_MAX) {
-        sr_buf_append(&lease_queries->ids[0], message->look, message->n_look * sizeof(int64_t));
+    if (message->n_query + message->n_renew <= SR_LEASES_ASKED_MAX) {
+        sr_buf_append(&lease_queries->ids[0], message->query, message->n_query * sizeof(int64_t));
         sr_buf_append(&lease_queries->ids[1], message->renew, message->n_renew * sizeof(int64_t));
     }
 }

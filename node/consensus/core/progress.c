@@ -61,9 +61,9 @@ static void broadcast(struct sr_core *core)
         members[i].up = one->up;
         members[i].caught_up = one->caught_up;
         members[i].match_index = one->match_index;
-        members[i].image_bytes = one->snapshot_bytes;
-        members[i].image_total = one->snapshot_total;
-        members[i].set_back = one->rolled_back;
+        members[i].snapshot_bytes = one->snapshot_bytes;
+        members[i].snapshot_total = one->snapshot_total;
+        members[i].rolled_back = one->rolled_back;
         pointers[i] = &members[i];
     }
     message.term = raft_current_term(&core->raft);
@@ -132,9 +132,9 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
             .up = one->up,
             .caught_up = one->caught_up,
             .match_index = one->match_index,
-            .snapshot_bytes = one->image_bytes,
-            .snapshot_total = one->image_total,
-            .rolled_back = one->set_back,
+            .snapshot_bytes = one->snapshot_bytes,
+            .snapshot_total = one->snapshot_total,
+            .rolled_back = one->rolled_back,
         };
     }
     progress->count = message->n_members;

@@ -93,8 +93,8 @@ static bool send_read_index(struct sr_core *core, struct sr_core_peer *leader)
     message.round = core->reads.round;
     message.term = raft_current_term(&core->raft);
     struct sr_buf *ids = core->reads.lease_queries.ids;
-    message.look = (int64_t *)(void *)ids[0].data;
-    message.n_look = ids[0].size / sizeof(int64_t);
+    message.query = (int64_t *)(void *)ids[0].data;
+    message.n_query = ids[0].size / sizeof(int64_t);
     message.renew = (int64_t *)(void *)ids[1].data;
     message.n_renew = ids[1].size / sizeof(int64_t);
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
@@ -171,7 +171,7 @@ void sr_core_reads_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
     if (!reads->is_in_flight || reads->round_leader != peer->id || reads->round != reply->round) {
         return;
     }
-    if (reply->refused || !sr_core_leases_reply_is_complete(core, reply)) {
+    if (reply->rejected || !sr_core_leases_reply_is_complete(core, reply)) {
         sr_core_reads_abort_round(core);
         reads->retry_after_ms = core->now_ms + RETRY_MS;
         return;

@@ -23,7 +23,7 @@ void sr_core_reads_reject(struct sr_core *core, struct sr_core_peer *peer, uint6
 {
     Strongroom__ReadIndexReply reply = STRONGROOM__READ_INDEX_REPLY__INIT;
     reply.round = round;
-    reply.refused = true;
+    reply.rejected = true;
     send_reply(core, peer, &reply);
 }
 
@@ -47,8 +47,8 @@ static void send_index(struct sr_core *core, struct sr_core_peer *peer, uint64_t
         index = read_index(core);
     }
     reply.index = index;
-    reply.looked = (uint64_t *)(void *)left[0].data;
-    reply.n_looked = left[0].size / sizeof(uint64_t);
+    reply.queried = (uint64_t *)(void *)left[0].data;
+    reply.n_queried = left[0].size / sizeof(uint64_t);
     reply.renewed = (uint64_t *)(void *)left[1].data;
     reply.n_renewed = left[1].size / sizeof(uint64_t);
     sr_core_commits_await(peer, index);

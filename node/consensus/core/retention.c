@@ -33,12 +33,12 @@ static uint64_t bytes_max(const struct sr_core *core)
 
 static void send_snapshot_needed(struct sr_core *core, struct sr_core_peer *peer)
 {
-    Strongroom__ImageNeeded message = STRONGROOM__IMAGE_NEEDED__INIT;
+    Strongroom__SnapshotNeeded message = STRONGROOM__SNAPSHOT_NEEDED__INIT;
     message.term = raft_current_term(&core->raft);
     message.index = peer->retention.needs;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
-    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_IMAGE_NEEDED;
-    envelope.image_needed = &message;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_NEEDED;
+    envelope.snapshot_needed = &message;
     sr_core_send(core, peer, &envelope, NULL, 0);
     peer->retention.notified_ms = core->now_ms;
 }
@@ -134,7 +134,7 @@ uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index)
 /* ---- on the follower ---- */
 
 void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *peer,
-                             const Strongroom__ImageNeeded *message)
+                             const Strongroom__SnapshotNeeded *message)
 {
     if (message->term == raft_current_term(&core->raft) && core->leader == peer->id &&
         !sr_core_leads(core) && message->index > core->applies.seen) {

@@ -245,10 +245,10 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
     }
     sender->is_rolled_back = report->rolled_back;
     sr_core_rollback_record(peer, report->term, report->applied_index);
-    if (report->your_round == core->rollback.round && !sender->has_reported) {
+    if (report->echo_round == core->rollback.round && !sender->has_reported) {
         sender->has_reported = true;
         take_report(core, peer, report);
-    } else if (report->your_round == core->rollback.round && core->rollback.is_waiting) {
+    } else if (report->echo_round == core->rollback.round && core->rollback.is_waiting) {
         apply_rules(core, report); /* the missing voter may have been removed since */
     }
 }
@@ -262,7 +262,7 @@ static void send_report(struct sr_core *core, struct sr_core_peer *peer)
     uint64_t voters[SR_CORE_VOTERS_MAX];
     report.run = core->rollback.run;
     report.round = core->rollback.round;
-    report.your_round = peer->rollback.round;
+    report.echo_round = peer->rollback.round;
     report.term = raft_current_term(&core->raft);
     report.applied_index = core->applies.applied;
     report.rolled_back = core->rollback.finding.member != 0;

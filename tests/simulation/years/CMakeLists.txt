@@ -5,7 +5,7 @@ if(cmocka_FOUND)
     target_link_libraries(years PRIVATE sr_backup_jobs sr_restore PkgConfig::cmocka)
     # What quick.c does in the place of the real one.
     foreach(name sr_ed25519_public sr_ed25519_sign sr_ed25519_verify sr_x25519_public sr_x25519
-                 strongroom__offsite_record__unpack strongroom__offsite_record__free_unpacked
+                 strongroom__backup_catalog__unpack strongroom__backup_catalog__free_unpacked
                  sr_manifest_open sr_manifest_free
                  EVP_sha256 sr_hkdf sr_huge_map sr_secret_alloc sr_secret_free sr_secret_wipe
                  ZSTD_createCCtx ZSTD_freeCCtx ZSTD_createDCtx ZSTD_freeDCtx)

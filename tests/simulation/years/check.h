@@ -58,19 +58,19 @@ static inline void expect_time(struct years *years, const struct model *model, u
 /* What the cluster knows, for who has to find out. */
 static inline void show(struct years *years)
 {
-    Strongroom__OffsiteRecord *record = world_record(years->world);
+    Strongroom__BackupCatalog *record = world_record(years->world);
     for (size_t i = 0; i < record->n_chain; i++) {
-        const Strongroom__OffsiteChain *chain = record->chain[i];
+        const Strongroom__BackupChain *chain = record->chain[i];
         print_error("%s %c: last %llu, revisions after %lld to %lld, %llu: %s\n", chain->target,
                     (int)chain->kind, (unsigned long long)chain->last_sequence,
                     (long long)chain->since_revision, (long long)chain->until_revision,
                     (unsigned long long)chain->newest_change_ms, chain->failure);
     }
     for (size_t i = 0; i < record->n_entry; i++) {
-        const Strongroom__OffsiteEntry *entry = record->entry[i];
+        const Strongroom__BackupEntry *entry = record->entry[i];
         print_error("%s %llu: revision %lld, %llu to %llu%s\n", entry->target,
                     (unsigned long long)entry->sequence, (long long)entry->revision,
-                    (unsigned long long)entry->begun_ms, (unsigned long long)entry->ended_ms,
+                    (unsigned long long)entry->started_ms, (unsigned long long)entry->finished_ms,
                     entry->missing_ms != 0 ? ", missing" : "");
     }
     world_record_free(record);
@@ -98,7 +98,7 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
             const Strongroom__Manifest *said = plan->incrementals[i]->body;
             print_error("changes %llu: %lld to %lld, begun %llu, newest %llu\n",
                         (unsigned long long)said->sequence, (long long)said->since_revision,
-                        (long long)said->until_revision, (unsigned long long)said->begun_ms,
+                        (long long)said->until_revision, (unsigned long long)said->started_ms,
                         (unsigned long long)said->newest_change_ms);
         }
         fail_msg("seed %llu, day %llu: revision %lld, time %llu, that should be restorable: %s",
@@ -115,10 +115,10 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
     return restored.revision;
 }
 
-static inline int64_t shipped_until(const Strongroom__OffsiteRecord *record, const char *name)
+static inline int64_t shipped_until(const Strongroom__BackupCatalog *record, const char *name)
 {
-    const Strongroom__OffsiteChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
-    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, name, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
+    const Strongroom__BackupChain *changes = sr_backup_chain(record, name, SR_ARCHIVE_INCREMENTAL);
     return changes != NULL && changes->until_revision > full->until_revision
                ? changes->until_revision
                : full->until_revision;
@@ -182,10 +182,10 @@ static inline uint64_t draw_time(struct years *years, const struct sr_backup_win
 static inline void check_living(struct years *years)
 {
     struct world *world = years->world;
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     const char *name = world->target.name;
     struct sr_backup_window window;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);
     struct sr_restore_options wish = {.cluster_id = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     if (newest != NULL && sr_backup_can_decrypt(record, newest) && chance(years, 2) == 0 &&
         newest->missing_ms == 0) {

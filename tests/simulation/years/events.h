@@ -74,9 +74,9 @@ static inline void event_for_ever(struct years *years)
 static inline void event_lose(struct years *years)
 {
     struct memory_place *place = &years->place;
-    Strongroom__OffsiteRecord *record = world_record(years->world);
+    Strongroom__BackupCatalog *record = world_record(years->world);
     const char *name = years->world->target.name;
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, name, false);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);
     uint64_t id = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER);
     bool all = chance(years, 2) == 0;
     for (size_t i = place->count; i > 0 && newest != NULL; i--) {
@@ -102,10 +102,10 @@ static inline void event_rename(struct years *years)
 
 static inline void event_forget(struct years *years)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteForget forget = STRONGROOM__OFFSITE_FORGET__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET;
-    change.forget = &forget;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRemoveTarget forget = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET;
+    change.remove_target = &forget;
     forget.target = years->world->target.name;
     (void)world_apply(years->world, &change);
     fixture_flush(&years->world->fixture);
@@ -132,9 +132,9 @@ static inline void remember_lost(struct years *years)
     struct world *world = years->world;
     struct lost *lost = &years->lost[years->lost_count++];
     struct sr_err err = {0};
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     const char *name = world->target.name;
-    const Strongroom__OffsiteChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
+    const Strongroom__BackupChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
     *lost = (struct lost){.model = years->model,
                           .place = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     fixture_ok(sr_store_backup_secret(world->fixture.store, &lost->secret, &err), &err);

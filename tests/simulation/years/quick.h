@@ -45,10 +45,10 @@ QUICK(int, sr_manifest_open,
 QUICK(void, sr_manifest_free, (struct sr_manifest * manifest));
 QUICK(void *, sr_huge_map, (size_t size));
 QUICK(const EVP_MD *, EVP_sha256, (void));
-QUICK(Strongroom__OffsiteRecord *, strongroom__offsite_record__unpack,
+QUICK(Strongroom__BackupCatalog *, strongroom__backup_catalog__unpack,
       (ProtobufCAllocator * allocator, size_t size, const uint8_t *data));
-QUICK(void, strongroom__offsite_record__free_unpacked,
-      (Strongroom__OffsiteRecord * record, ProtobufCAllocator *allocator));
+QUICK(void, strongroom__backup_catalog__free_unpacked,
+      (Strongroom__BackupCatalog * record, ProtobufCAllocator *allocator));
 QUICK(void *, sr_secret_alloc, (size_t size));
 QUICK(void, sr_secret_free, (void *memory, size_t size));
 QUICK(void, sr_secret_wipe, (void *memory, size_t size));

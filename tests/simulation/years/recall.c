@@ -19,7 +19,7 @@
 struct unpacked {
     uint8_t *packed;
     size_t size;
-    Strongroom__OffsiteRecord *record;
+    Strongroom__BackupCatalog *record;
     struct sr_arena arena; /* that it lies in */
     unsigned users;
 };
@@ -44,19 +44,19 @@ static void forget(struct unpacked *unpacked)
     *unpacked = (struct unpacked){.arena = {.limit_bytes = SIZE_MAX}};
 }
 
-static Strongroom__OffsiteRecord *remember(struct unpacked *unused, size_t size,
+static Strongroom__BackupCatalog *remember(struct unpacked *unused, size_t size,
                                            const uint8_t *data)
 {
     ProtobufCAllocator allocator = {alloc_in, free_in, &unused->arena};
     forget(unused);
-    unused->record = __real_strongroom__offsite_record__unpack(&allocator, size, data);
+    unused->record = __real_strongroom__backup_catalog__unpack(&allocator, size, data);
     unused->packed = sr_memdup(data, size);
     unused->size = size;
     unused->users = unused->record != NULL ? 1 : 0;
     return unused->record;
 }
 
-Strongroom__OffsiteRecord *__wrap_strongroom__offsite_record__unpack(ProtobufCAllocator *allocator,
+Strongroom__BackupCatalog *__wrap_strongroom__backup_catalog__unpack(ProtobufCAllocator *allocator,
                                                                      size_t size,
                                                                      const uint8_t *data)
 {
@@ -72,10 +72,10 @@ Strongroom__OffsiteRecord *__wrap_strongroom__offsite_record__unpack(ProtobufCAl
     }
     return size > 0 && unused != NULL
                ? remember(unused, size, data)
-               : __real_strongroom__offsite_record__unpack(allocator, size, data);
+               : __real_strongroom__backup_catalog__unpack(allocator, size, data);
 }
 
-void __wrap_strongroom__offsite_record__free_unpacked(Strongroom__OffsiteRecord *record,
+void __wrap_strongroom__backup_catalog__free_unpacked(Strongroom__BackupCatalog *record,
                                                       ProtobufCAllocator *allocator)
 {
     for (size_t i = 0; i < RECORDS; i++) {
@@ -84,7 +84,7 @@ void __wrap_strongroom__offsite_record__free_unpacked(Strongroom__OffsiteRecord 
             return;
         }
     }
-    __real_strongroom__offsite_record__free_unpacked(record, allocator);
+    __real_strongroom__backup_catalog__free_unpacked(record, allocator);
 }
 
 /* ---- Manifests ---- */

@@ -101,7 +101,7 @@ static void write_one(struct years *years)
 static void compact_some(struct years *years)
 {
     struct fixture *fixture = &years->world->fixture;
-    Strongroom__OffsiteRecord *record = world_record(years->world);
+    Strongroom__BackupCatalog *record = world_record(years->world);
     int64_t revision = sr_store_revision(fixture->store);
     sr_store_keep_after(fixture->store, sr_backup_uploaded_revision(record));
     world_record_free(record);
@@ -164,25 +164,25 @@ static void drill(struct years *years)
     static char none[] = "";
     static char bad[] = "it does not fit";
     struct world *world = years->world;
-    Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteEntry *newest = sr_backup_newest(record, world->target.name, false);
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
-    if (newest != NULL && newest->drilled_ms == 0 && newest->missing_ms == 0 &&
+    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupEntry *newest = sr_backup_newest(record, world->target.name, false);
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRestoreTest proven = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
+    if (newest != NULL && newest->tested_ms == 0 && newest->missing_ms == 0 &&
         sr_backup_can_decrypt(record, newest) && !years->place.away && years->harmed == 0) {
         const struct sr_restore_options wish = {
             .cluster_id = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER),
             .public_key = record->public_key.data,
             .target = world->target.name,
             .sequence = newest->sequence};
-        change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN;
-        change.proven = &proven;
+        change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
+        change.restore_test = &proven;
         proven.target = newest->target;
         proven.sequence = newest->sequence;
         proven.archive_id = newest->archive_id;
         proven.now_ms = world->now_ms;
-        proven.good = chance(years, 20) != 0;
-        proven.reason = proven.good ? none : bad;
+        proven.success = chance(years, 20) != 0;
+        proven.reason = proven.success ? none : bad;
         check_with_secret(years, &wish);
         assert_int_equal(world_apply(world, &change), SR_API_NONE);
         fixture_flush(&world->fixture);

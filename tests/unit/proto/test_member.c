@@ -75,7 +75,7 @@ static void records(void **state)
     (void)state;
     char *client_urls[] = {(char[]){"https://n1:2379"}, (char[]){"nonsense"}};
     uint8_t hash[32] = {0};
-    Strongroom__MemberRecord member = STRONGROOM__MEMBER_RECORD__INIT;
+    Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
     member.id = 1;
     member.peer_address = (char[]){"n1:2380"};
     assert_true(sr_is_member(&member, true));

@@ -40,7 +40,7 @@ static struct sr_buf put_with(unsigned fields)
     put.ignore_value = has[4];
     put.ignore_lease = has[5];
     caller.user = has[6] ? name + 4 : none;
-    caller.since = has[7] ? UINT64_MAX : 0;
+    caller.password_revision = has[7] ? UINT64_MAX : 0;
     caller.administrator = has[8];
     command.user = has[9] ? &caller : NULL;
     command.origin = has[10] ? UINT64_C(0x0102030405060708) : 0;

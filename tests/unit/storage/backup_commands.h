@@ -13,13 +13,13 @@
 
 enum { FULL = SR_ARCHIVE_FULL, INCREMENTAL = SR_ARCHIVE_INCREMENTAL };
 
-static inline Strongroom__Command *backup_command(Strongroom__OffsiteChange__ChangeCase kind)
+static inline Strongroom__Command *backup_command(Strongroom__BackupChange__ChangeCase kind)
 {
     Strongroom__Command *command = command_new();
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_OFFSITE;
-    command->offsite = commands_alloc(sizeof(*command->offsite));
-    strongroom__offsite_change__init(command->offsite);
-    command->offsite->change_case = kind;
+    command->operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command->backup = commands_alloc(sizeof(*command->backup));
+    strongroom__backup_change__init(command->backup);
+    command->backup->change_case = kind;
     return command;
 }
 
@@ -33,60 +33,60 @@ static inline ProtobufCBinaryData filled(uint8_t fill, size_t count)
 
 static inline Strongroom__Command *init_backup(uint8_t fill)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_INIT);
-    command->offsite->init = commands_alloc(sizeof(*command->offsite->init));
-    strongroom__offsite_init__init(command->offsite->init);
-    command->offsite->init->secret = filled(fill, SR_BACKUP_SECRET_BYTES);
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_INIT);
+    command->backup->init = commands_alloc(sizeof(*command->backup->init));
+    strongroom__backup_init__init(command->backup->init);
+    command->backup->init->secret = filled(fill, SR_BACKUP_SECRET_BYTES);
     return command;
 }
 
 /* After a removal: a secret as that of init_backup(@fill). */
 static inline Strongroom__Command *rotate_secret(uint8_t fill, uint64_t removed)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL);
-    command->offsite->reseal = commands_alloc(sizeof(*command->offsite->reseal));
-    strongroom__offsite_reseal__init(command->offsite->reseal);
-    command->offsite->reseal->secret = filled(fill, SR_BACKUP_SECRET_BYTES);
-    command->offsite->reseal->removed = removed;
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET);
+    command->backup->rotate_secret = commands_alloc(sizeof(*command->backup->rotate_secret));
+    strongroom__backup_rotate_secret__init(command->backup->rotate_secret);
+    command->backup->rotate_secret->secret = filled(fill, SR_BACKUP_SECRET_BYTES);
+    command->backup->rotate_secret->removed = removed;
     return command;
 }
 
 static inline Strongroom__Command *claim(const char *target, uint32_t kind, uint64_t member_id,
                                          uint64_t token)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM);
-    command->offsite->claim = commands_alloc(sizeof(*command->offsite->claim));
-    strongroom__offsite_claim_change__init(command->offsite->claim);
-    command->offsite->claim->target = text_of(target);
-    command->offsite->claim->kind = kind;
-    command->offsite->claim->member_id = member_id;
-    command->offsite->claim->token = token;
-    command->offsite->claim->now_ms = 1000;
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM);
+    command->backup->claim = commands_alloc(sizeof(*command->backup->claim));
+    strongroom__backup_claim_change__init(command->backup->claim);
+    command->backup->claim->target = text_of(target);
+    command->backup->claim->kind = kind;
+    command->backup->claim->member_id = member_id;
+    command->backup->claim->token = token;
+    command->backup->claim->now_ms = 1000;
     return command;
 }
 
 static inline Strongroom__Command *replacing(Strongroom__Command *command, uint64_t number,
                                              uint64_t renewals)
 {
-    command->offsite->claim->replaces_number = number;
-    command->offsite->claim->replaces_renewals = renewals;
+    command->backup->claim->replaces_number = number;
+    command->backup->claim->replaces_renewals = renewals;
     return command;
 }
 
 static inline Strongroom__Command *renew(uint64_t number)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW);
-    command->offsite->renew = commands_alloc(sizeof(*command->offsite->renew));
-    strongroom__offsite_renew__init(command->offsite->renew);
-    command->offsite->renew->number = number;
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW);
+    command->backup->renew = commands_alloc(sizeof(*command->backup->renew));
+    strongroom__backup_renew__init(command->backup->renew);
+    command->backup->renew->number = number;
     return command;
 }
 
 static inline Strongroom__Command *complete(uint64_t number, int64_t revision)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE);
-    Strongroom__OffsiteComplete *completion = commands_alloc(sizeof(*completion));
-    strongroom__offsite_complete__init(completion);
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE);
+    Strongroom__BackupComplete *completion = commands_alloc(sizeof(*completion));
+    strongroom__backup_complete__init(completion);
     completion->number = number;
     completion->archive_id = filled((uint8_t)number, SR_ARCHIVE_ID_BYTES);
     completion->manifest_sha256 = filled((uint8_t)revision, 32); /* of no two the same */
@@ -94,27 +94,27 @@ static inline Strongroom__Command *complete(uint64_t number, int64_t revision)
     completion->until_revision = revision;
     completion->index = (uint64_t)revision + 5;
     completion->size = 100;
-    completion->ended_ms = 2000;
+    completion->finished_ms = 2000;
     completion->newest_change_ms = 1900;
     completion->state_hash = filled(7, 32);
-    command->offsite->complete = completion;
+    command->backup->complete = completion;
     return command;
 }
 
 static inline Strongroom__Command *keeping_claim(Strongroom__Command *command)
 {
-    command->offsite->complete->go_on = true;
+    command->backup->complete->keep_claim = true;
     return command;
 }
 
 static inline Strongroom__Command *fail_claim(uint64_t number, const char *reason)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL);
-    command->offsite->fail = commands_alloc(sizeof(*command->offsite->fail));
-    strongroom__offsite_fail__init(command->offsite->fail);
-    command->offsite->fail->number = number;
-    command->offsite->fail->now_ms = 3000;
-    command->offsite->fail->reason = text_of(reason);
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL);
+    command->backup->fail = commands_alloc(sizeof(*command->backup->fail));
+    strongroom__backup_fail__init(command->backup->fail);
+    command->backup->fail->number = number;
+    command->backup->fail->now_ms = 3000;
+    command->backup->fail->reason = text_of(reason);
     return command;
 }
 
@@ -122,44 +122,44 @@ static inline Strongroom__Command *fail_claim(uint64_t number, const char *reaso
 static inline Strongroom__Command *prune(const char *target, uint64_t first, uint64_t second,
                                          uint64_t incrementals_before)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE);
-    Strongroom__OffsitePrune *request = commands_alloc(sizeof(*request));
-    strongroom__offsite_prune__init(request);
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE);
+    Strongroom__BackupPrune *request = commands_alloc(sizeof(*request));
+    strongroom__backup_prune__init(request);
     request->target = text_of(target);
     request->sequence = commands_alloc(2 * sizeof(uint64_t));
     request->sequence[0] = first;
     request->sequence[1] = second;
     request->n_sequence = (first != 0) + (size_t)(second != 0);
-    request->changes_before = incrementals_before;
-    request->changes_objects = 1;
-    request->changes_bytes = 100;
-    command->offsite->prune = request;
+    request->incremental_before = incrementals_before;
+    request->incremental_objects = 1;
+    request->incremental_bytes = 100;
+    command->backup->prune = request;
     return command;
 }
 
 static inline Strongroom__Command *restore_tested(const char *target, uint64_t sequence, uint8_t id,
                                           const char *reason)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN);
-    Strongroom__OffsiteProven *result = commands_alloc(sizeof(*result));
-    strongroom__offsite_proven__init(result);
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST);
+    Strongroom__BackupRestoreTest *result = commands_alloc(sizeof(*result));
+    strongroom__backup_restore_test__init(result);
     result->target = text_of(target);
     result->sequence = sequence;
     result->archive_id = filled(id, SR_ARCHIVE_ID_BYTES);
     result->now_ms = 4000;
     result->duration_ms = 10;
-    result->good = reason[0] == 0;
+    result->success = reason[0] == 0;
     result->reason = text_of(reason);
-    command->offsite->proven = result;
+    command->backup->restore_test = result;
     return command;
 }
 
 static inline Strongroom__Command *remove_target(const char *target)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET);
-    command->offsite->forget = commands_alloc(sizeof(*command->offsite->forget));
-    strongroom__offsite_forget__init(command->offsite->forget);
-    command->offsite->forget->target = text_of(target);
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET);
+    command->backup->remove_target = commands_alloc(sizeof(*command->backup->remove_target));
+    strongroom__backup_remove_target__init(command->backup->remove_target);
+    command->backup->remove_target->target = text_of(target);
     return command;
 }
 
@@ -185,8 +185,8 @@ static inline Strongroom__Command *random_backup(uint64_t *seed, int64_t revisio
     case 6:
     case 7:
         command = complete(number, revision);
-        command->offsite->complete->go_on = below(seed, 2) == 0;
-        command->offsite->complete->dates_entry = below(seed, 2) == 0;
+        command->backup->complete->keep_claim = below(seed, 2) == 0;
+        command->backup->complete->sets_entry_time = below(seed, 2) == 0;
         return command;
     case 8:
         return fail_claim(number, random_value(seed));
@@ -205,19 +205,19 @@ static inline const char *catalog_text(struct fixture *fixture)
 {
     static char text[4096];
     size_t used = 0;
-    Strongroom__OffsiteRecord *catalog = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
     assert_true(sr_store_catalog_epoch(fixture->store) == catalog->epoch);
 #define ADD(...) used += (size_t)snprintf(text + used, sizeof(text) - used, __VA_ARGS__)
     ADD("epoch %u:", (unsigned)catalog->epoch);
     for (size_t i = 0; i < catalog->n_claim; i++) {
-        const Strongroom__OffsiteClaim *one = catalog->claim[i];
+        const Strongroom__BackupClaim *one = catalog->claim[i];
         ADD(" claim %s/%c %u by %u r%u s%u;", one->target, (int)one->kind, (unsigned)one->number,
             (unsigned)one->member_id, (unsigned)one->renewals, (unsigned)one->sequence);
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        const Strongroom__OffsiteChain *one = catalog->chain[i];
+        const Strongroom__BackupChain *one = catalog->chain[i];
         ADD(" chain %s/%c claimed %u last %u@%u", one->target, (int)one->kind,
             (unsigned)one->claimed_sequence, (unsigned)one->last_sequence,
             (unsigned)one->until_revision);
@@ -228,13 +228,13 @@ static inline const char *catalog_text(struct fixture *fixture)
         ADD("%s%s;", one->failure[0] != 0 ? " failed: " : "", one->failure);
     }
     for (size_t i = 0; i < catalog->n_entry; i++) {
-        const Strongroom__OffsiteEntry *one = catalog->entry[i];
+        const Strongroom__BackupEntry *one = catalog->entry[i];
         ADD(" entry %s %u@%u%s%s%s;", one->target, (unsigned)one->sequence, (unsigned)one->revision,
-            one->proven ? " proven" : "", one->drill_failure[0] != 0 ? " not: " : "",
-            one->drill_failure);
+            one->test_passed ? " proven" : "", one->test_failure[0] != 0 ? " not: " : "",
+            one->test_failure);
     }
 #undef ADD
-    strongroom__offsite_record__free_unpacked(catalog, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return text;
 }
 

@@ -17,12 +17,12 @@ static inline char *text_of(const char *text)
 }
 
 /* A member with id @id, named "n<id>" in zone @zone at "n<id>.example:2380". */
-static inline Strongroom__MemberRecord *member(uint64_t id, const char *zone, bool voter,
+static inline Strongroom__MemberInfo *member(uint64_t id, const char *zone, bool voter,
                                                uint32_t feature_level)
 {
-    Strongroom__MemberRecord *record = commands_alloc(sizeof(*record));
+    Strongroom__MemberInfo *record = commands_alloc(sizeof(*record));
     char text[64];
-    strongroom__member_record__init(record);
+    strongroom__member_info__init(record);
     record->id = id;
     (void)snprintf(text, sizeof(text), "n%u", (unsigned)id);
     record->name = text_of(text);
@@ -39,9 +39,9 @@ static inline Strongroom__MemberRecord *member(uint64_t id, const char *zone, bo
 }
 
 /* As etcdctl's member add makes it: an address and nothing else. */
-static inline Strongroom__MemberRecord *unjoined_member(uint64_t id, bool voter)
+static inline Strongroom__MemberInfo *unjoined_member(uint64_t id, bool voter)
 {
-    Strongroom__MemberRecord *record = member(id, "x", voter, 0);
+    Strongroom__MemberInfo *record = member(id, "x", voter, 0);
     record->name = text_of("");
     record->zone = text_of("");
     record->n_client_urls = 0;
@@ -64,11 +64,11 @@ static inline Strongroom__Command *expecting(Strongroom__Command *command, uint6
     return command;
 }
 
-static inline Strongroom__Command *init_members(size_t count, Strongroom__MemberRecord **members)
+static inline Strongroom__Command *init_members(size_t count, Strongroom__MemberInfo **members)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT);
     command->cluster->init = commands_alloc(sizeof(*command->cluster->init));
-    strongroom__cluster_record__init(command->cluster->init);
+    strongroom__membership__init(command->cluster->init);
     command->cluster->init->members = members;
     command->cluster->init->n_members = count;
     return command;
@@ -77,7 +77,7 @@ static inline Strongroom__Command *init_members(size_t count, Strongroom__Member
 /* Voters 1 to @count, one in each of zones a, b, c and again. */
 static inline Strongroom__Command *init_voters(size_t count)
 {
-    Strongroom__MemberRecord **members = commands_alloc(count * sizeof(*members));
+    Strongroom__MemberInfo **members = commands_alloc(count * sizeof(*members));
     for (size_t i = 0; i < count; i++) {
         char zone[2] = {(char)('a' + i % 3)};
         members[i] = member(i + 1, zone, true, 2);
@@ -85,21 +85,21 @@ static inline Strongroom__Command *init_voters(size_t count)
     return init_members(count, members);
 }
 
-static inline Strongroom__Command *add_member(Strongroom__MemberRecord *record)
+static inline Strongroom__Command *add_member(Strongroom__MemberInfo *record)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD);
     command->cluster->add = record;
     return command;
 }
 
-static inline Strongroom__Command *publish_member(Strongroom__MemberRecord *record)
+static inline Strongroom__Command *publish_member(Strongroom__MemberInfo *record)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH);
     command->cluster->publish = record;
     return command;
 }
 
-static inline Strongroom__Command *claim_member(Strongroom__MemberRecord *record)
+static inline Strongroom__Command *claim_member(Strongroom__MemberInfo *record)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM);
     command->cluster->claim = record;
@@ -138,10 +138,10 @@ static inline Strongroom__Command *update_member(uint64_t id, const char *addres
     return command;
 }
 
-static inline Strongroom__AlarmRecord *alarm_of(uint64_t member_id, uint32_t alarm)
+static inline Strongroom__AlarmInfo *alarm_of(uint64_t member_id, uint32_t alarm)
 {
-    Strongroom__AlarmRecord *record = commands_alloc(sizeof(*record));
-    strongroom__alarm_record__init(record);
+    Strongroom__AlarmInfo *record = commands_alloc(sizeof(*record));
+    strongroom__alarm_info__init(record);
     record->member_id = member_id;
     record->alarm = alarm;
     return record;
@@ -165,7 +165,7 @@ static inline Strongroom__Command *consistency_check(void)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK);
     command->cluster->check = commands_alloc(sizeof(*command->cluster->check));
-    strongroom__check__init(command->cluster->check);
+    strongroom__consistency_check__init(command->cluster->check);
     return command;
 }
 
@@ -175,14 +175,14 @@ static inline const char *membership_text(struct fixture *fixture)
 {
     static char text[2048];
     size_t used = 0;
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_membership(fixture->store, &record, &err), &err);
     assert_true(sr_store_membership_epoch(fixture->store) == record->epoch);
 #define ADD(...) used += (size_t)snprintf(text + used, sizeof(text) - used, __VA_ARGS__)
     ADD("epoch %u:", (unsigned)record->epoch);
     for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberRecord *one = record->members[i];
+        const Strongroom__MemberInfo *one = record->members[i];
         ADD("%s %u %s/%s %c%u%s", i == 0 ? "" : ",", (unsigned)one->id,
             one->name[0] == 0 ? "?" : one->name, one->zone[0] == 0 ? "?" : one->zone,
             one->voter ? 'V' : 'L', (unsigned)one->feature_level,
@@ -196,7 +196,7 @@ static inline const char *membership_text(struct fixture *fixture)
             (unsigned)record->alarms[i]->alarm, (unsigned)record->alarms[i]->index);
     }
 #undef ADD
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return text;
 }
 

@@ -141,12 +141,12 @@ static inline Strongroom__Command *withdraw(const char *role, const char *key, c
 
 static inline Strongroom__Command *set_rules(uint32_t attempts_max, uint64_t lockout_ms)
 {
-    Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_RULES);
-    AUTH_REQUEST(command, rules, strongroom__login_rules);
-    command->auth->rules->attempts_max = attempts_max;
-    command->auth->rules->lockout_ms = lockout_ms;
-    command->auth->rules->token_idle_ms = 900000;
-    command->auth->rules->token_age_ms = 86400000;
+    Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_POLICY);
+    AUTH_REQUEST(command, policy, strongroom__login_rules);
+    command->auth->policy->max_login_attempts = attempts_max;
+    command->auth->policy->lockout_duration_ms = lockout_ms;
+    command->auth->policy->token_idle_timeout_ms = 900000;
+    command->auth->policy->token_max_age_ms = 86400000;
     return command;
 }
 
@@ -162,7 +162,7 @@ static inline Strongroom__Command *log_in(const char *user, uint64_t since, uint
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN);
     AUTH_REQUEST(command, login, strongroom__login);
     command->auth->login->user = name_of(user);
-    command->auth->login->since = since;
+    command->auth->login->password_revision = since;
     command->auth->login->token_sha256.data = commands_alloc(SR_SESSION_TOKEN_BYTES);
     command->auth->login->token_sha256.len = SR_SESSION_TOKEN_BYTES;
     memcpy(command->auth->login->token_sha256.data, &token, sizeof(token));

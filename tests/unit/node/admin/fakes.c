@@ -62,19 +62,19 @@ size_t sr_consensus_progress(const struct sr_consensus *consensus,
     return fake.progress_count;
 }
 
-int sr_store_membership(struct sr_store *store, Strongroom__ClusterRecord **ret, struct sr_err *err)
+int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err)
 {
     static const char *const names[] = {"n1", "n2", "n\"3"};
     static const char *const zones[] = {"a", "b", "c"};
     (void)store;
     (void)err;
-    Strongroom__MemberRecord members[3];
-    Strongroom__MemberRecord *pointers[3];
-    Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
-    Strongroom__AlarmRecord *alarms[1] = {&alarm};
-    Strongroom__ClusterRecord record = STRONGROOM__CLUSTER_RECORD__INIT;
+    Strongroom__MemberInfo members[3];
+    Strongroom__MemberInfo *pointers[3];
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
+    Strongroom__AlarmInfo *alarms[1] = {&alarm};
+    Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
     for (size_t i = 0; i < 3; i++) {
-        strongroom__member_record__init(&members[i]);
+        strongroom__member_info__init(&members[i]);
         members[i].id = i + 1;
         members[i].name = (char *)(uintptr_t)names[i];
         members[i].zone = (char *)(uintptr_t)zones[i];
@@ -94,8 +94,8 @@ int sr_store_membership(struct sr_store *store, Strongroom__ClusterRecord **ret,
         record.alarms = alarms;
     }
     uint8_t packed[1024];
-    size_t size = strongroom__cluster_record__pack(&record, packed); /* a few hundred bytes */
-    *ret = strongroom__cluster_record__unpack(NULL, size, packed);
+    size_t size = strongroom__membership__pack(&record, packed); /* a few hundred bytes */
+    *ret = strongroom__membership__unpack(NULL, size, packed);
     return SR_OK;
 }
 

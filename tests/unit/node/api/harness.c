@@ -229,9 +229,9 @@ static int open_world(void **state, uint64_t disk_reserve_bytes)
                                                  .progress = progress,
                                                  .feature_level = feature_level,
                                                  .passwords = sr_passwords_new(&world->origins),
-                                                 .login_rules = STRONGROOM__LOGIN_RULES__INIT};
-    world->context.login_rules.token_idle_ms = 900000;
-    world->context.login_rules.token_age_ms = 86400000;
+                                                 .login_rules = STRONGROOM__LOGIN_POLICY__INIT};
+    world->context.login_rules.token_idle_timeout_ms = 900000;
+    world->context.login_rules.token_max_age_ms = 86400000;
     world->service = sr_service_new(&world->context, world->origin, &world->mailbox);
     world->handler = sr_service_handler(world->service);
     *state = world;

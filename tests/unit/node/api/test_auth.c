@@ -269,13 +269,13 @@ static void tokens_end(void **state)
     configure(world);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     succeeds(put_as(world, token, "a"));
-    world->context.login_rules.token_idle_ms = 20;
+    world->context.login_rules.token_idle_timeout_ms = 20;
     (void)sr_clock_sleep(50, NULL);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
-    world->context.login_rules.token_idle_ms = 900000;
+    world->context.login_rules.token_idle_timeout_ms = 900000;
     succeeds(put_as(world, token, "a"));
-    world->context.login_rules.token_age_ms = 20;
+    world->context.login_rules.token_max_age_ms = 20;
     (void)sr_clock_sleep(50, NULL);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
 }
@@ -302,7 +302,7 @@ static void uses_are_told_to_the_others(void **state)
     uint64_t before_ms = used_ms(world);
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
     assert_null(consensus.proposals);
-    world->context.login_rules.token_idle_ms = 400;
+    world->context.login_rules.token_idle_timeout_ms = 400;
     (void)sr_clock_sleep(150, NULL);
     succeeds(get_as(world, token, "a"));
     world->handler.on_tick(world->handler.arg, 2000 * SECOND_NS);
@@ -315,8 +315,8 @@ static void uses_are_told_to_the_others(void **state)
 /* Three wrong passwords lock anna out. */
 static void configure_lockout(struct world *world)
 {
-    world->context.login_rules.attempts_max = 3;
-    world->context.login_rules.lockout_ms = 3600000;
+    world->context.login_rules.max_login_attempts = 3;
+    world->context.login_rules.lockout_duration_ms = 3600000;
     configure(world);
     consensus.info.is_leader = true;
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS); /* the leader's rules count */
@@ -797,7 +797,7 @@ static void tick(struct world *world)
 
 static void expire_tokens(struct world *world)
 {
-    world->context.login_rules.token_age_ms = 1;
+    world->context.login_rules.token_max_age_ms = 1;
     (void)sr_clock_sleep(5, NULL);
 }
 
@@ -950,8 +950,8 @@ static void an_observer_ends_when_its_token_expires(void **state)
 static void passwords_follow_the_rules(void **state)
 {
     struct world *world = *state;
-    world->context.login_rules.password_length = 10;
-    world->context.login_rules.password_classes = 3;
+    world->context.login_rules.password_min_length = 10;
+    world->context.login_rules.password_min_classes = 3;
     expect_status(add_user(world, "", "root", "Ab1"), SR_GRPC_INVALID_ARGUMENT,
                   "strongroom: the password needs at least 10 characters");
     expect_status(add_user(world, "", "root", "abcdefghijk"), SR_GRPC_INVALID_ARGUMENT,

@@ -28,9 +28,9 @@ static void release(void *message)
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
-static Strongroom__MemberRecord *record_of(uint64_t id, const char *name, const char *zone)
+static Strongroom__MemberInfo *record_of(uint64_t id, const char *name, const char *zone)
 {
-    static Strongroom__MemberRecord records[4];
+    static Strongroom__MemberInfo records[4];
     static size_t next;
     static char addresses[4][32];
     size_t i = next++ % 4;
@@ -38,7 +38,7 @@ static Strongroom__MemberRecord *record_of(uint64_t id, const char *name, const 
         const char *in;
         char *out;
     } name_cast = {.in = name}, zone_cast = {.in = zone};
-    strongroom__member_record__init(&records[i]);
+    strongroom__member_info__init(&records[i]);
     records[i].id = id;
     records[i].name = name_cast.out;
     records[i].zone = zone_cast.out;
@@ -63,9 +63,9 @@ static void set_progress(uint64_t id, enum sr_role role, bool healthy)
 
 static void found_cluster(struct world *world)
 {
-    Strongroom__ClusterRecord init = STRONGROOM__CLUSTER_RECORD__INIT;
+    Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    Strongroom__MemberRecord *members[] = {record_of(5, "a", "z1"), record_of(7, "c", "z3"),
+    Strongroom__MemberInfo *members[] = {record_of(5, "a", "z1"), record_of(7, "c", "z3"),
                                            record_of(MEMBER_ID, "b", "z2")};
     init.members = members;
     init.n_members = 3;
@@ -309,7 +309,7 @@ static void one_removal_at_a_time(void **state)
  */
 static size_t count_leaving(struct world *world, unsigned level)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     consensus.feature_level = level;
     found_cluster(world);
     set_progress(7, SR_ROLE_NONE, false);
@@ -318,7 +318,7 @@ static size_t count_leaving(struct world *world, unsigned level)
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
     assert_int_equal(sr_store_membership(world->store, &record, NULL), SR_OK);
     size_t count = record->n_leaving;
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return count;
 }
 

@@ -51,12 +51,12 @@ static void initial_members_are_told(void **state)
     release(response);
 }
 
-static Strongroom__MemberRecord member_of(uint64_t id, char *name, char *address, uint32_t level)
+static Strongroom__MemberInfo member_of(uint64_t id, char *name, char *address, uint32_t level)
 {
     static char zone[] = "z";
     static char url[] = "https://m.example:2379";
     static char *urls[] = {url};
-    Strongroom__MemberRecord member = STRONGROOM__MEMBER_RECORD__INIT;
+    Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
     member.id = id;
     member.name = name;
     member.zone = zone;
@@ -74,17 +74,17 @@ static void record_is_told(void **state)
     char first[] = "first";
     char second[] = "second";
     char addresses[][16] = {"a.example:2380", "b.example:2380"};
-    Strongroom__MemberRecord members[] = {member_of(5, first, addresses[0], 2),
+    Strongroom__MemberInfo members[] = {member_of(5, first, addresses[0], 2),
                                           member_of(9, second, addresses[1], 0)};
-    Strongroom__MemberRecord *pointers[] = {&members[0], &members[1]};
-    Strongroom__ClusterRecord record = STRONGROOM__CLUSTER_RECORD__INIT;
+    Strongroom__MemberInfo *pointers[] = {&members[0], &members[1]};
+    Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
     record.members = pointers;
     record.n_members = 2;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT;
     change.init = &record;
     apply_change(world, &change);
-    Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
     alarm.member_id = 9;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE;
@@ -95,9 +95,9 @@ static void record_is_told(void **state)
     assert_int_equal(response->epoch, 2);
     assert_int_equal(response->n_members, 2);
     assert_string_equal(response->members[0]->name, "first");
-    assert_int_equal(response->members[0]->wanted, STRONGROOM__V1__ROLE__VOTER);
+    assert_int_equal(response->members[0]->desired_role, STRONGROOM__V1__ROLE__VOTER);
     assert_true(response->members[0]->started);
-    assert_int_equal(response->members[1]->wanted, STRONGROOM__V1__ROLE__LEARNER);
+    assert_int_equal(response->members[1]->desired_role, STRONGROOM__V1__ROLE__LEARNER);
     assert_false(response->members[1]->started);
     assert_int_equal(response->n_alarms, 1);
     assert_int_equal(response->alarms[0]->member_id, 9);
@@ -112,9 +112,9 @@ static void found(struct world *world)
     static char zones[3][3] = {"z1", "z3", "z2"};
     static char addresses[3][16] = {"a.example:2380", "c.example:2380", "b.example:2380"};
     static const uint64_t ids[3] = {5, 7, MEMBER_ID};
-    Strongroom__MemberRecord members[3];
-    Strongroom__MemberRecord *pointers[3];
-    Strongroom__ClusterRecord record = STRONGROOM__CLUSTER_RECORD__INIT;
+    Strongroom__MemberInfo members[3];
+    Strongroom__MemberInfo *pointers[3];
+    Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     for (size_t i = 0; i < 3; i++) {
         members[i] = member_of(ids[i], names[i], addresses[i], 2);
@@ -146,7 +146,7 @@ static void progress_is_told(void **state)
     Strongroom__V1__MemberStatusResponse *response = status_of(world);
     assert_true(response->has_progress);
     assert_int_equal(response->progress_age_ms, 700);
-    assert_int_equal(response->zones_survivable, 1);
+    assert_int_equal(response->zone_failure_tolerance, 1);
     release(response);
 
     consensus.progress_age_ms = SR_PROGRESS_AGE_MS_MAX + 1;
@@ -157,7 +157,7 @@ static void progress_is_told(void **state)
     consensus.progress_age_ms = 0;
     break_member(1);
     response = status_of(world);
-    assert_int_equal(response->zones_survivable, 0);
+    assert_int_equal(response->zone_failure_tolerance, 0);
     assert_false(response->members[1]->up);
     assert_int_equal(response->members[1]->lag_entries, 5);
     assert_int_equal(response->members[0]->lag_entries, 0);
@@ -183,7 +183,7 @@ static void expect_drained(struct test_call *test)
 
 static uint64_t lock_holder(struct world *world)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     assert_int_equal(sr_store_membership(world->store, &record, &(struct sr_err){0}), SR_OK);
     uint64_t holder = record->restarting;
     release(record);
@@ -235,7 +235,7 @@ static void dead_lock_holder_does_not_block_a_safe_drain(void **state)
     static char names[2][2] = {"d", "e"};
     static char addresses[2][16] = {"d.example:2380", "e.example:2380"};
     for (size_t i = 0; i < 2; i++) { /* five voters in five zones */
-        Strongroom__MemberRecord member = member_of(10 + i, names[i], addresses[i], 0);
+        Strongroom__MemberInfo member = member_of(10 + i, names[i], addresses[i], 0);
         Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
         member.zone = names[i];
         member.voter = true;
@@ -255,7 +255,7 @@ static void dead_lock_holder_does_not_block_a_safe_drain(void **state)
 
 static void drain_does_not_rely_on_a_quarantined_member(void **state)
 {
-    Strongroom__AlarmRecord alarm = STRONGROOM__ALARM_RECORD__INIT;
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     alarm.member_id = 5;
     alarm.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
@@ -322,14 +322,14 @@ static void token_is_told_once_and_its_hash_is_kept(void **state)
         expect_reply(test, &strongroom__v1__member_add_response__descriptor);
     assert_int_equal(strlen(response->token), SR_TOKEN_TEXT_BYTES);
     assert_string_equal(response->member->name, "new");
-    assert_int_equal(response->member->wanted, STRONGROOM__V1__ROLE__VOTER);
+    assert_int_equal(response->member->desired_role, STRONGROOM__V1__ROLE__VOTER);
     sr_token_hash(response->token, strlen(response->token), hash);
 
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     assert_int_equal(sr_store_membership(world->store, &record, &err), SR_OK);
     assert_int_equal(record->n_members, 4);
     for (size_t i = 0; i < record->n_members; i++) {
-        const Strongroom__MemberRecord *member = record->members[i];
+        const Strongroom__MemberInfo *member = record->members[i];
         if (member->id == response->member->id) {
             assert_int_equal(member->token_hash.len, sizeof(hash));
             assert_memory_equal(member->token_hash.data, hash, sizeof(hash));
@@ -337,7 +337,7 @@ static void token_is_told_once_and_its_hash_is_kept(void **state)
             assert_int_equal(member->token_hash.len, 0);
         }
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     release(response);
 }
 
@@ -425,7 +425,7 @@ static void learner_is_promoted(void **state)
     settle(world);
     Strongroom__V1__MemberPromoteResponse *response =
         expect_reply(test, &strongroom__v1__member_promote_response__descriptor);
-    assert_int_equal(response->member->wanted, STRONGROOM__V1__ROLE__VOTER);
+    assert_int_equal(response->member->desired_role, STRONGROOM__V1__ROLE__VOTER);
     release(response);
 }
 

@@ -140,7 +140,7 @@ static void a_transaction_says_what_it_may_cost_once_all_members_know(void **sta
         struct sr_proposal *proposal = take_proposal();
         Strongroom__Command *command =
             strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
-        assert_int_equal(command->txn_work_max,
+        assert_int_equal(command->txn_max_cost,
                          level < SR_FEATURE_LEVEL_TRUST ? 0 : SR_TXN_WORK_MAX);
         strongroom__command__free_unpacked(command, NULL);
         sr_proposal_free(proposal);

@@ -20,7 +20,7 @@ static void put_some(struct world *world, unsigned count)
 
 static size_t entries(struct world *world)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     size_t count = record->n_entry;
     world_record_free(record);
     return count;
@@ -54,13 +54,13 @@ static void test_five_in_a_day_and_three_kills(void **state)
             }
         }
     }
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 6);
     for (size_t i = 0; i < 5; i++) { /* each in its time: a kill delays it by a claim's timeout */
-        assert_in_range(record->entry[i + 1]->begun_ms, slots[i], slots[i] + 2 * MINUTE);
+        assert_in_range(record->entry[i + 1]->started_ms, slots[i], slots[i] + 2 * MINUTE);
     }
     assert_int_equal(world->claims, 6 + 2); /* the third kill was not noticed by anybody */
-    const Strongroom__OffsiteChain *changes = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *changes = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(changes->until_revision, sr_store_revision(world->fixture.store));
     size_t chained = 0;
     assert_int_equal(world_check_manifests(world, SR_ARCHIVE_FULL, &chained), 6);
@@ -78,7 +78,7 @@ static void test_a_follower_ships_before_the_leader(void **state)
     (void)state;
     world->leader = 1;
     world_run(world, MINUTE, SECOND);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_int_not_equal(record->entry[0]->member_id, 1);
     world_record_free(record);
@@ -143,7 +143,7 @@ static void test_who_has_lost_its_claim_takes_back_what_it_put(void **state)
     size_t there = world_check_manifests(world, SR_ARCHIVE_FULL, &chained);
     assert_int_equal(there, 1);
     assert_int_equal(chained, 1);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->entry[0]->sequence, 2);
     assert_int_equal(record->entry[0]->member_id, 3);
     assert_int_equal(sr_counter_read(&world->members[2].full.metrics.took_over), 1);
@@ -189,8 +189,8 @@ static void test_a_target_that_is_gone_and_comes_back(void **state)
     (void)snprintf(away, sizeof(away), "%s-away", world->dir);
     assert_int_equal(rename(world->dir, away), 0);
     world_run(world, MINUTE, SECOND);
-    Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_FULL);
+    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_FULL);
     assert_int_equal(record->n_entry, 0);
     assert_non_null(chain);
     assert_in_range(chain->failed, 3, 30);
@@ -222,7 +222,7 @@ static void test_what_need_not_be_kept_goes(void **state)
         put_some(world, 2);
         world_run(world, HOUR, 20 * SECOND);
     }
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 3);
     size_t chained = 0;
     assert_int_equal(world_check_manifests(world, SR_ARCHIVE_FULL, &chained), 3);
@@ -242,8 +242,8 @@ static void test_changes_follow_within_seconds(void **state)
     for (unsigned i = 0; i < 20; i++) {
         put_some(world, 5);
         world_run(world, 12 * SECOND, SECOND);
-        Strongroom__OffsiteRecord *record = world_record(world);
-        const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+        Strongroom__BackupCatalog *record = world_record(world);
+        const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
         assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
         assert_int_equal(chain->completed, i + 1);
         sr_backup_job_measure(&world->members[0].changes, record);
@@ -258,7 +258,7 @@ static void test_changes_follow_within_seconds(void **state)
     put_some(world, 5);
     world->leader = 0;
     world_run(world, MINUTE, SECOND);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     sr_backup_job_measure(&world->members[0].changes, record);
     assert_int_equal(sr_gauge_read(&world->members[0].changes.metrics.lag_revisions), 5);
     assert_in_range(sr_gauge_read(&world->members[0].changes.metrics.lag_ms), 55 * SECOND,
@@ -288,9 +288,9 @@ static void test_changes_that_were_compacted_begin_anew(void **state)
     world_run(world, 10 * MINUTE, SECOND);
     put_some(world, 5);
     world_run(world, MINUTE, SECOND);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 2);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     size_t chained = 0;
     size_t there = world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained);
@@ -315,7 +315,7 @@ static void test_a_restart_keeps_what_is_yet_to_be_shipped(void **state)
         applied(&world->fixture, put_text("again", "and again"));
     }
     fixture_flush(&world->fixture);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     sr_store_keep_after(world->fixture.store, sr_backup_uploaded_revision(record));
     world_record_free(record);
     applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
@@ -330,7 +330,7 @@ static void test_a_restart_keeps_what_is_yet_to_be_shipped(void **state)
     world->leader = 1;
     world_run(world, MINUTE, SECOND);
     record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(record->n_entry, 1); /* nobody needed another */
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     assert_int_equal(chain->since_revision, record->entry[0]->revision);

@@ -17,9 +17,9 @@ static void put_some(struct world *world, unsigned count)
     fixture_flush(&world->fixture);
 }
 
-static bool is_of(const Strongroom__OffsiteChange *change, enum sr_archive_kind kind)
+static bool is_of(const Strongroom__BackupChange *change, enum sr_archive_kind kind)
 {
-    return change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM &&
+    return change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM &&
            change->claim->kind == (uint32_t)kind;
 }
 
@@ -40,7 +40,7 @@ static size_t manifests(struct world *world, enum sr_archive_kind kind, size_t *
 
 static size_t entries(struct world *world)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     size_t count = record->n_entry;
     world_record_free(record);
     return count;
@@ -48,14 +48,14 @@ static size_t entries(struct world *world)
 
 /* ---- Completions whose outcome is not heard ---- */
 
-static Strongroom__OffsiteChange *kept; /* proposed, on its way */
+static Strongroom__BackupChange *kept; /* proposed, on its way */
 
-static void keep_for_later(const Strongroom__OffsiteChange *change)
+static void keep_for_later(const Strongroom__BackupChange *change)
 {
-    size_t size = strongroom__offsite_change__get_packed_size(change);
+    size_t size = strongroom__backup_change__get_packed_size(change);
     uint8_t *packed = sr_alloc(size);
-    (void)strongroom__offsite_change__pack(change, packed);
-    kept = strongroom__offsite_change__unpack(NULL, size, packed);
+    (void)strongroom__backup_change__pack(change, packed);
+    kept = strongroom__backup_change__unpack(NULL, size, packed);
     assert_non_null(kept);
     sr_free(packed);
 }
@@ -64,15 +64,15 @@ static void apply_kept(struct world *world)
 {
     assert_int_equal(world_apply(world, kept), SR_API_NONE);
     fixture_flush(&world->fixture);
-    strongroom__offsite_change__free_unpacked(kept, NULL);
+    strongroom__backup_change__free_unpacked(kept, NULL);
     kept = NULL;
 }
 
 /* The first completion is in the log when the second is proposed. */
-static bool complete_late(struct member *member, const Strongroom__OffsiteChange *change,
+static bool complete_late(struct member *member, const Strongroom__BackupChange *change,
                           enum sr_api_error *ret)
 {
-    if (change->change_case != STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE) {
+    if (change->change_case != STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE) {
         return false;
     }
     if (kept != NULL) {
@@ -100,8 +100,8 @@ static void test_a_completion_that_is_proposed_twice_counts_once(void **state)
     size_t chained = 0;
     assert_int_equal(manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 3);
     assert_int_equal(chained, 3);
-    Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->completed, 3);
     assert_int_equal(chain->last_sequence, 3);
     world_record_free(record);
@@ -110,11 +110,11 @@ static void test_a_completion_that_is_proposed_twice_counts_once(void **state)
 
 /* The first completion is applied, and then others take over and go on, before the second. */
 static bool complete_and_be_succeeded(struct member *member,
-                                      const Strongroom__OffsiteChange *change,
+                                      const Strongroom__BackupChange *change,
                                       enum sr_api_error *ret)
 {
     struct world *world = member->world;
-    if (change->change_case != STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE) {
+    if (change->change_case != STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE) {
         return false;
     }
     if (kept == NULL) {
@@ -151,7 +151,7 @@ static void check_succeeded(enum sr_archive_kind kind, unsigned completions)
     size_t there = manifests(world, kind, &chained);
     assert_true(there >= completions);
     assert_int_equal(chained, there); /* nothing is missing, from the first one on */
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(sr_backup_chain(record, "far", kind)->completed, there);
     world_record_free(record);
     world_close(world);
@@ -169,12 +169,12 @@ static void test_what_counts_is_not_taken_back_by_who_did_not_hear_of_it(void **
 static unsigned refused;
 
 /* The claim cannot be given back, and the manifest of what failed cannot be removed. */
-static bool lose_failures(struct member *member, const Strongroom__OffsiteChange *change,
+static bool lose_failures(struct member *member, const Strongroom__BackupChange *change,
                           enum sr_api_error *ret)
 {
     (void)member;
     *ret = SR_API_TIMED_OUT;
-    if (change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_FAIL && refused < 3) {
+    if (change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL && refused < 3) {
         refused++;
         return true;
     }
@@ -196,7 +196,7 @@ static void test_nothing_is_shipped_twice_under_one_number(void **state)
     assert_int_equal(rename(away, world->dir), 0);
     world_run(world, MINUTE, SECOND);
     assert_int_equal(refused, 3);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_int_equal(record->entry[0]->sequence, 2);
     world_record_free(record);
@@ -212,7 +212,7 @@ static void test_who_may_not_ship_any_more_lets_its_claim_go(void **state)
     world_run(world, 5 * SECOND, SECOND);
     put_some(world, 2);
     world_run(world, 15 * SECOND, SECOND);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_INCREMENTAL)->member_id, 2);
     world_record_free(record);
     member->learns = true;
@@ -220,7 +220,7 @@ static void test_who_may_not_ship_any_more_lets_its_claim_go(void **state)
     put_some(world, 2);
     world_run(world, MINUTE, SECOND);
     record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_INCREMENTAL)->member_id, 3);
     world_record_free(record);
@@ -241,11 +241,11 @@ static void hang(struct member *member, uint64_t span_ms)
     world->members[2].dead = true;
 }
 
-static bool hang_before_completion(struct member *member, const Strongroom__OffsiteChange *change,
+static bool hang_before_completion(struct member *member, const Strongroom__BackupChange *change,
                                    enum sr_api_error *ret)
 {
     (void)ret;
-    if (change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE) {
+    if (change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE) {
         member->intercept = NULL;
         hang(member, SR_BACKUP_JOB_STALL_MS - MINUTE);
         assert_int_equal(sr_gauge_read(&member->world->members[2].full.metrics.in_progress), 0);
@@ -266,7 +266,7 @@ static void test_who_hangs_is_succeeded(void **state)
     member->intercept = hang_before_completion;
     world_run(world, 2 * SECOND, SECOND);
     assert_null(member->intercept);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_int_equal(record->entry[0]->member_id, 3);
     assert_int_equal(record->entry[0]->sequence, 2);
@@ -326,7 +326,7 @@ static void test_a_restart_does_not_make_what_is_behind_young(void **state)
     world_run(world, HOUR, MINUTE);
     world_restart(world, 2);
     world_run(world, 5 * MINUTE, MINUTE);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     sr_backup_job_measure(&world->members[1].changes, record);
     assert_in_range(sr_gauge_read(&world->members[1].changes.metrics.lag_ms), 65 * MINUTE,
                     66 * MINUTE);
@@ -364,10 +364,10 @@ static void test_a_clock_that_is_set_back_meanwhile_hinders_nothing(void **state
 /* ---- What cannot be removed ---- */
 
 /* It is lost, and in the place of its manifest there is what no removal takes. */
-static bool lose_what_stays(struct member *member, const Strongroom__OffsiteChange *change,
+static bool lose_what_stays(struct member *member, const Strongroom__BackupChange *change,
                             enum sr_api_error *ret)
 {
-    if (change->change_case != STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE) {
+    if (change->change_case != STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE) {
         return false;
     }
     struct objects objects = world_objects(member->world, SR_ARCHIVE_FULL);
@@ -400,7 +400,7 @@ static void test_an_archive_is_not_taken_back_before_its_manifest(void **state)
 
 static unsigned claims_refused;
 
-static bool refuse_claims(struct member *member, const Strongroom__OffsiteChange *change,
+static bool refuse_claims(struct member *member, const Strongroom__BackupChange *change,
                           enum sr_api_error *ret)
 {
     (void)member;

@@ -55,7 +55,7 @@ static void live(struct world *world, unsigned count)
 
 static uint64_t place_of(struct world *world)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     uint64_t place = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER);
     world_record_free(record);
     return place;
@@ -128,8 +128,8 @@ static void test_nothing_is_shipped_where_not_all_can_follow(void **state)
     anew->level = 3;
     struct picture picture = take_picture(lost);
     world_run(anew, MINUTE, SECOND);
-    Strongroom__OffsiteRecord *record = world_record(anew);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_FULL);
+    Strongroom__BackupCatalog *record = world_record(anew);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_FULL);
     assert_int_equal(record->n_entry, 0);
     assert_non_null(strstr(chain->failure, "upgrade them"));
     world_record_free(record);
@@ -209,10 +209,10 @@ static void test_a_target_that_is_renamed_keeps_all_it_has(void **state)
 
 static void forget_target(struct world *world)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteForget forget = STRONGROOM__OFFSITE_FORGET__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_FORGET;
-    change.forget = &forget;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRemoveTarget forget = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REMOVE_TARGET;
+    change.remove_target = &forget;
     forget.target = world->target.name;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     fixture_flush(&world->fixture);
@@ -283,7 +283,7 @@ static void test_what_was_deleted_is_noticed_and_shipped_anew(void **state)
         sr_free(objects.names);
     }
     world_run(world, 10 * MINUTE, 10 * SECOND);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 3);
     assert_int_not_equal(record->entry[0]->missing_ms, 0);
     assert_int_not_equal(record->entry[1]->missing_ms, 0);

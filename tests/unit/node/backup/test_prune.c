@@ -71,20 +71,20 @@ static void live(struct world *world, unsigned hours)
 /* A drill has restored it. */
 static void prove(struct world *world, uint64_t sequence)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteEntry *entry = sr_backup_entry(record, "far", sequence);
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
+    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupEntry *entry = sr_backup_entry(record, "far", sequence);
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRestoreTest proven = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     static char none[] = "";
     assert_non_null(entry);
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN;
-    change.proven = &proven;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
+    change.restore_test = &proven;
     proven.target = entry->target;
     proven.sequence = sequence;
     proven.archive_id = entry->archive_id;
     proven.now_ms = world->now_ms;
     proven.duration_ms = 1;
-    proven.good = true;
+    proven.success = true;
     proven.reason = none;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     fixture_flush(&world->fixture);
@@ -94,7 +94,7 @@ static void prove(struct world *world, uint64_t sequence)
 /* That the catalogue has exactly these full archives, and so has the target, whole. */
 static void expect_full(struct world *world, const uint64_t *sequences, size_t count)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(record->n_entry, count);
     assert_int_equal(objects.count, 2 * count);
@@ -148,7 +148,7 @@ static void test_the_catalogue_comes_first(void **state)
     world->members[0].kill_at = KILL_AFTER_PRUNE;
     live(world, 1);
     assert_int_equal(world->kills, 1);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(record->n_entry, 2);
     assert_int_equal(objects.count, 6);
@@ -191,7 +191,7 @@ static void test_an_archive_never_goes_before_its_manifest(void **state)
     char path[256];
     char away[256];
     (void)state;
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 1, record->entry[0]->revision,
                    SR_OBJECT_MANIFEST, manifest);
     world_record_free(record);
@@ -213,8 +213,8 @@ static void test_an_archive_never_goes_before_its_manifest(void **state)
 /* That the target has as many changes as the record says, in one chain. */
 static size_t expect_changes(struct world *world)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     size_t chained = 0;
     size_t there = world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained);
     assert_int_equal(there, chained);
@@ -249,8 +249,8 @@ static void test_changes_go_when_they_are_old_and_not_needed(void **state)
  * at a time since @revision. */
 static void expect_what_is_promised(struct world *world, int64_t revision)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     revision = chain->since_revision > revision ? chain->since_revision : revision;
     for (int64_t wanted = revision + 1; wanted <= chain->until_revision; wanted++) {
@@ -285,11 +285,11 @@ static void test_changes_of_another_name_are_not_taken_for_ours(void **state)
 }
 
 /* By the time that it is at the target. */
-static bool stamp_at_once(struct member *member, const Strongroom__OffsiteChange *change,
+static bool stamp_at_once(struct member *member, const Strongroom__BackupChange *change,
                           enum sr_api_error *ret)
 {
     (void)ret;
-    if (change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE) {
+    if (change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE) {
         stamp(member->world, SR_ARCHIVE_FULL);
     }
     return false;

@@ -57,17 +57,17 @@ static void back_up_and_prune(struct world *world)
  */
 static uint64_t last_expiry(const struct world *world, uint64_t sequence)
 {
-    Strongroom__OffsiteEntry entries[KEPT_MAX];
-    Strongroom__OffsiteEntry *list[KEPT_MAX];
-    Strongroom__OffsiteRecord catalog = {.n_entry = world->count, .entry = list};
+    Strongroom__BackupEntry entries[KEPT_MAX];
+    Strongroom__BackupEntry *list[KEPT_MAX];
+    Strongroom__BackupCatalog catalog = {.n_entry = world->count, .entry = list};
     Strongroom__LegacyErasure erasure = {.index = sequence + 1};
     uint64_t last_ms = 0;
     for (size_t i = 0; i < world->count; i++) {
-        entries[i] = (Strongroom__OffsiteEntry){.target = name,
+        entries[i] = (Strongroom__BackupEntry){.target = name,
                                                 .sequence = world->kept[i].sequence,
                                                 .index = world->kept[i].sequence,
-                                                .begun_ms = world->kept[i].begun_ms,
-                                                .proven = true};
+                                                .started_ms = world->kept[i].begun_ms,
+                                                .test_passed = true};
         list[i] = &entries[i];
     }
     struct sr_readable_backups *readable =
@@ -104,9 +104,9 @@ static void test_retention_removes_them_by_the_announced_date(void **state)
 
 static void test_locked_incremental_backups_count_until_their_lock_expires(void **state)
 {
-    Strongroom__OffsiteChain chain = {.target = name, .kind = SR_ARCHIVE_INCREMENTAL, .objects = 1};
-    Strongroom__OffsiteChain *chains[] = {&chain};
-    Strongroom__OffsiteRecord catalog = {.n_chain = 1, .chain = chains};
+    Strongroom__BackupChain chain = {.target = name, .kind = SR_ARCHIVE_INCREMENTAL, .objects = 1};
+    Strongroom__BackupChain *chains[] = {&chain};
+    Strongroom__BackupCatalog catalog = {.n_chain = 1, .chain = chains};
     Strongroom__LegacyErasure erasure = {.index = 9, .revision = 5, .time_ms = START};
     struct world world;
     (void)state;

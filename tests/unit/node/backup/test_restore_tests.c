@@ -44,7 +44,7 @@ static enum sr_backup_rank drills_rank(void *arg)
     return world_rank(((struct drills *)arg)->member);
 }
 
-static enum sr_api_error drills_change(void *arg, const Strongroom__OffsiteChange *change)
+static enum sr_api_error drills_change(void *arg, const Strongroom__BackupChange *change)
 {
     struct drills *drills = arg;
     if (drills->refusals > 0) {
@@ -132,11 +132,11 @@ static uint64_t failed(const struct drills *drills, enum sr_restore_test_reason 
 }
 
 /* The newest snapshot; *ret_record is to be freed. */
-static const Strongroom__OffsiteEntry *newest(struct drills *drills,
-                                              Strongroom__OffsiteRecord **ret_record)
+static const Strongroom__BackupEntry *newest(struct drills *drills,
+                                              Strongroom__BackupCatalog **ret_record)
 {
     *ret_record = world_record(drills->world);
-    const Strongroom__OffsiteEntry *entry = sr_backup_newest(*ret_record, "far", false);
+    const Strongroom__BackupEntry *entry = sr_backup_newest(*ret_record, "far", false);
     assert_non_null(entry);
     return entry;
 }
@@ -145,14 +145,14 @@ enum result { NOT_DRILLED, GOOD, BAD };
 
 static enum result result_of(struct drills *drills, const char *reason)
 {
-    Strongroom__OffsiteRecord *record;
-    const Strongroom__OffsiteEntry *entry = newest(drills, &record);
-    enum result result = entry->drilled_ms == 0 ? NOT_DRILLED : entry->proven ? GOOD : BAD;
+    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupEntry *entry = newest(drills, &record);
+    enum result result = entry->tested_ms == 0 ? NOT_DRILLED : entry->test_passed ? GOOD : BAD;
     if (result == BAD) {
-        if (strstr(entry->drill_failure, reason) == NULL) {
-            print_error("it says: %s\n", entry->drill_failure);
+        if (strstr(entry->test_failure, reason) == NULL) {
+            print_error("it says: %s\n", entry->test_failure);
         }
-        assert_non_null(strstr(entry->drill_failure, reason));
+        assert_non_null(strstr(entry->test_failure, reason));
     }
     world_record_free(record);
     return result;
@@ -169,8 +169,8 @@ static void ship_another(struct drills *drills)
 /* Where an object of the newest snapshot is. */
 static void path_of(struct drills *drills, enum sr_object_type type, char out[256])
 {
-    Strongroom__OffsiteRecord *record;
-    const Strongroom__OffsiteEntry *entry = newest(drills, &record);
+    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupEntry *entry = newest(drills, &record);
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, entry->sequence, entry->revision, type, name);
     (void)snprintf(out, 256, "%s/%s", drills->world->dir, name);
@@ -179,7 +179,7 @@ static void path_of(struct drills *drills, enum sr_object_type type, char out[25
 
 static void proof_path(struct drills *drills, char out[256])
 {
-    Strongroom__OffsiteRecord *record;
+    Strongroom__BackupCatalog *record;
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_test_result_name(FIXTURE_CLUSTER, newest(drills, &record)->sequence, name);
     (void)snprintf(out, 256, "%s/%s", drills->world->dir, name);
@@ -201,12 +201,12 @@ static void flip(const char *path, double where)
     assert_int_equal(fclose(file), 0);
 }
 
-static Strongroom__Proof *read_proof(struct drills *drills)
+static Strongroom__RestoreTestResult *read_proof(struct drills *drills)
 {
     char path[256];
     uint8_t data[65536];
     struct sr_err err = {0};
-    Strongroom__Proof *proof = NULL;
+    Strongroom__RestoreTestResult *proof = NULL;
     proof_path(drills, path);
     FILE *file = fopen(path, "r");
     assert_non_null(file);
@@ -243,7 +243,7 @@ static struct sr_manifest *last_changes(struct drills *drills)
 static void test_what_can_be_restored_is_good(void **state)
 {
     struct drills *drills = begin(2);
-    Strongroom__OffsiteRecord *record;
+    Strongroom__BackupCatalog *record;
     (void)state;
     assert_int_equal(result_of(drills, ""), NOT_DRILLED);
     step(drills);
@@ -251,24 +251,24 @@ static void test_what_can_be_restored_is_good(void **state)
     assert_int_equal(sr_counter_read(&metrics(drills)->passed), 1);
     assert_true(sr_counter_read(&metrics(drills)->fetched_bytes) > 0);
 
-    Strongroom__Proof *proof = read_proof(drills);
-    const Strongroom__OffsiteEntry *entry = newest(drills, &record);
-    const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    Strongroom__RestoreTestResult *proof = read_proof(drills);
+    const Strongroom__BackupEntry *entry = newest(drills, &record);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     struct sr_manifest *last = last_changes(drills);
-    assert_true(proof->good);
-    assert_string_equal(proof->prover, "n2");
+    assert_true(proof->success);
+    assert_string_equal(proof->tester, "n2");
     assert_string_equal(proof->target, "far");
     assert_int_equal(proof->sequence, entry->sequence);
-    assert_int_equal(proof->ended_ms, entry->drilled_ms);
+    assert_int_equal(proof->finished_ms, entry->tested_ms);
     assert_true(chain->last_sequence > 0);
-    assert_int_equal(proof->changes_sequence, chain->last_sequence);
+    assert_int_equal(proof->incremental_sequence, chain->last_sequence);
     assert_int_equal(proof->revision, sr_store_revision(drills->world->fixture.store));
     assert_int_equal(proof->revision, last->body->until_revision);
     assert_int_equal(proof->state_hash.len, last->body->state_hash.len);
     assert_memory_equal(proof->state_hash.data, last->body->state_hash.data, proof->state_hash.len);
     sr_manifest_free(last);
     world_record_free(record);
-    strongroom__proof__free_unpacked(proof, NULL);
+    strongroom__restore_test_result__free_unpacked(proof, NULL);
 
     drills->world->now_ms += HOUR; /* once is enough */
     step(drills);
@@ -326,10 +326,10 @@ static void test_a_flipped_byte_is_found(void **state)
     step(drills);
     assert_int_equal(result_of(drills, "edited"), BAD);
     assert_int_equal(failed(drills, SR_RESTORE_TEST_BAD), 1);
-    Strongroom__Proof *proof = read_proof(drills);
-    assert_false(proof->good);
+    Strongroom__RestoreTestResult *proof = read_proof(drills);
+    assert_false(proof->success);
     assert_non_null(strstr(proof->reason, "edited"));
-    strongroom__proof__free_unpacked(proof, NULL);
+    strongroom__restore_test_result__free_unpacked(proof, NULL);
     ship_another(drills); /* and the next one is good again */
     step(drills);
     assert_int_equal(result_of(drills, ""), GOOD);
@@ -508,9 +508,9 @@ static void test_others_wait_for_who_shipped(void **state)
 
 static void put_proof(struct drills *drills, const uint8_t *seed, bool good, bool fits)
 {
-    Strongroom__OffsiteRecord *record;
-    const Strongroom__OffsiteEntry *entry = newest(drills, &record);
-    Strongroom__Proof proof = STRONGROOM__PROOF__INIT;
+    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupEntry *entry = newest(drills, &record);
+    Strongroom__RestoreTestResult proof = STRONGROOM__RESTORE_TEST_RESULT__INIT;
     struct sr_buf file = {0};
     struct sr_err err = {0};
     char path[256];
@@ -525,11 +525,11 @@ static void put_proof(struct drills *drills, const uint8_t *seed, bool good, boo
     proof.archive_id =
         fits ? entry->archive_id : (ProtobufCBinaryData){.len = sizeof(id), .data = id};
     proof.manifest_sha256 = entry->manifest_sha256;
-    proof.good = good;
+    proof.success = good;
     proof.reason = good ? proof.reason : reason;
-    proof.prover = prover;
-    proof.begun_ms = drills->world->now_ms - 2000;
-    proof.ended_ms = drills->world->now_ms;
+    proof.tester = prover;
+    proof.started_ms = drills->world->now_ms - 2000;
+    proof.finished_ms = drills->world->now_ms;
     fixture_ok(sr_test_result_sign(&proof, seed, &file, &err), &err);
     world_record_free(record);
     struct sr_target_config config = {.url = drills->world->url};

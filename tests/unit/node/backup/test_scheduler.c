@@ -49,7 +49,7 @@ static unsigned level(void *arg)
     return SR_FEATURE_LEVEL;
 }
 
-static enum sr_api_error change(void *arg, const Strongroom__OffsiteChange *wanted)
+static enum sr_api_error change(void *arg, const Strongroom__BackupChange *wanted)
 {
     struct threads *threads = arg;
     pthread_mutex_lock(&threads->log);
@@ -114,8 +114,8 @@ static void await(struct threads *threads, size_t snapshots)
 {
     struct timespec pause = {.tv_nsec = 20000000};
     for (bool there = false; !there; nanosleep(&pause, NULL)) {
-        Strongroom__OffsiteRecord *record = world_record(threads->world);
-        const Strongroom__OffsiteChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+        Strongroom__BackupCatalog *record = world_record(threads->world);
+        const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
         int64_t revision = sr_store_revision(threads->world->fixture.store);
         bool all = (chain != NULL && chain->until_revision == revision) ||
                    (record->n_entry > 0 && record->entry[0]->revision == revision);

@@ -39,7 +39,7 @@ struct member {
     bool learns;             /* may not ship */
     uint64_t clock_ahead_ms; /* its wall clock is wrong by */
     /* Stands in the way of what it proposes; true: that is all, *ret is what it hears. NULL: no. */
-    bool (*intercept)(struct member *member, const Strongroom__OffsiteChange *change,
+    bool (*intercept)(struct member *member, const Strongroom__BackupChange *change,
                       enum sr_api_error *ret);
 };
 
@@ -107,28 +107,28 @@ static inline void world_kill(struct member *member)
 }
 
 static inline enum sr_api_error world_apply(struct world *world,
-                                            const Strongroom__OffsiteChange *change)
+                                            const Strongroom__BackupChange *change)
 {
     union {
-        const Strongroom__OffsiteChange *in;
-        Strongroom__OffsiteChange *out;
+        const Strongroom__BackupChange *in;
+        Strongroom__BackupChange *out;
     } cast = {.in = change};
     Strongroom__Command *command = command_new();
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_OFFSITE;
-    command->offsite = cast.out;
+    command->operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command->backup = cast.out;
     enum sr_api_error error = apply(&world->fixture, command)->error;
     sr_arena_reset(&commands_arena);
     return error;
 }
 
-static inline enum sr_api_error world_change(void *arg, const Strongroom__OffsiteChange *change)
+static inline enum sr_api_error world_change(void *arg, const Strongroom__BackupChange *change)
 {
     struct member *member = arg;
-    bool is_claim = change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_CLAIM &&
+    bool is_claim = change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM &&
                     change->claim->kind == SR_ARCHIVE_FULL;
-    bool is_complete = change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_COMPLETE &&
-                       !change->complete->go_on;
-    bool is_prune = change->change_case == STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE;
+    bool is_complete = change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE &&
+                       !change->complete->keep_claim;
+    bool is_prune = change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE;
     if (is_complete && member->kill_at == KILL_BEFORE_COMPLETE) {
         world_kill(member);
     }
@@ -244,12 +244,12 @@ static inline struct world *world_open(uint64_t every_ms)
     world->leader = 1;
     world->now_ms = MIDNIGHT;
     fixture_ok(sr_recovery_draw(&world->recovery, &err), &err);
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteInit init = STRONGROOM__OFFSITE_INIT__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupInit init = STRONGROOM__BACKUP_INIT__INIT;
     uint8_t secret[SR_BACKUP_SECRET_BYTES];
     memset(secret, world_secret, sizeof(secret));
     init.secret = (ProtobufCBinaryData){sizeof(secret), secret};
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_INIT;
     change.init = &init;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     applied(&world->fixture, put_text("first", "value"));
@@ -272,14 +272,14 @@ static inline void world_secret_of(uint64_t removals, uint8_t secret[SR_BACKUP_S
 /* A member was removed, and its place taken by another one: the leader has drawn a new secret. */
 static inline void world_reseal(struct world *world)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteReseal reseal = STRONGROOM__OFFSITE_RESEAL__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRotateSecret reseal = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     uint8_t secret[SR_BACKUP_SECRET_BYTES];
     world_secret_of(++world->removals, secret);
     reseal.secret = (ProtobufCBinaryData){sizeof(secret), secret};
     reseal.removed = 1000 + world->removals;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RESEAL;
-    change.reseal = &reseal;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
+    change.rotate_secret = &reseal;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     fixture_flush(&world->fixture);
 }
@@ -321,17 +321,17 @@ static inline void world_run(struct world *world, uint64_t span_ms, uint64_t ste
     }
 }
 
-static inline Strongroom__OffsiteRecord *world_record(struct world *world)
+static inline Strongroom__BackupCatalog *world_record(struct world *world)
 {
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_catalog(world->fixture.store, &record, &err), &err);
     return record;
 }
 
-static inline void world_record_free(Strongroom__OffsiteRecord *record)
+static inline void world_record_free(Strongroom__BackupCatalog *record)
 {
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
 }
 
 /* ---- What is at the target ---- */

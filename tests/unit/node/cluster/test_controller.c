@@ -13,8 +13,8 @@ enum { CORRUPT = 2 };
 static struct world {
     struct fixture *fixture;
     struct sr_controller *controller;
-    Strongroom__ClusterRecord initial_members;
-    Strongroom__MemberRecord *members[3];
+    Strongroom__Membership initial_members;
+    Strongroom__MemberInfo *members[3];
     uint64_t now_ms;
     bool leads;
     unsigned levels[2]; /* of 5 and 6 */
@@ -85,20 +85,20 @@ static enum sr_api_error change_it(void *arg, const Strongroom__ClusterChange *c
     return apply(world.fixture, command)->error;
 }
 
-static enum sr_api_error offsite_it(void *arg, const Strongroom__OffsiteChange *change)
+static enum sr_api_error offsite_it(void *arg, const Strongroom__BackupChange *change)
 {
     (void)arg;
     union {
-        const Strongroom__OffsiteChange *in;
-        Strongroom__OffsiteChange *out;
+        const Strongroom__BackupChange *in;
+        Strongroom__BackupChange *out;
     } cast = {.in = change};
     Strongroom__Command *command = command_new();
     world.offsite_changes++;
     if (world.refuse != SR_API_NONE) {
         return world.refuse;
     }
-    command->operation_case = STRONGROOM__COMMAND__OPERATION_OFFSITE;
-    command->offsite = cast.out;
+    command->operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command->backup = cast.out;
     return apply(world.fixture, command)->error;
 }
 
@@ -186,7 +186,7 @@ static int setup(void **state)
     commands_setup(state);
     memset(&world, 0, sizeof(world));
     world.fixture = *state;
-    strongroom__cluster_record__init(&world.initial_members);
+    strongroom__membership__init(&world.initial_members);
     world.members[0] = member(5, "b", true, 0);
     world.members[1] = member(6, "c", true, 0);
     world.members[2] = member(FIXTURE_MEMBER, "a", true, 0);
@@ -268,7 +268,7 @@ static void a_node_held_back_changes_nothing(void **state)
 
 static void the_lowest_in_the_record_counts(void **state)
 {
-    Strongroom__MemberRecord *old = member(4, "d", true, 0);
+    Strongroom__MemberInfo *old = member(4, "d", true, 0);
     world.leads = true;
     rounds(1);
     new_controller(3);
@@ -285,12 +285,12 @@ static void the_lowest_in_the_record_counts(void **state)
 
 static void assert_incarnations(uint64_t of_5, uint64_t of_6, uint64_t own)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     assert_int_equal(sr_store_membership(world.fixture->store, &record, NULL), SR_OK);
     assert_int_equal(record->members[0]->incarnation, of_5);
     assert_int_equal(record->members[1]->incarnation, of_6);
     assert_int_equal(record->members[2]->incarnation, own);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static void the_record_knows_each_data_directory_from_the_start(void **state)
@@ -597,7 +597,7 @@ static void the_quarantined_does_not_lead(void **state)
 
 static size_t alarms_now(void)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err;
     assert_int_equal(sr_store_membership(world.fixture->store, &record, &err), SR_OK);
     size_t count = record->n_alarms;
@@ -605,7 +605,7 @@ static size_t alarms_now(void)
         assert_int_equal(record->alarms[0]->member_id, FIXTURE_MEMBER);
         assert_int_equal(record->alarms[0]->alarm, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return count;
 }
 

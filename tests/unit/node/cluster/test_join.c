@@ -20,10 +20,10 @@
 /* Two initial members; a place for n3 in zone c with a token; one that etcdctl made, by its
  * address. */
 struct record {
-    Strongroom__MemberRecord members[4];
-    Strongroom__MemberRecord *pointers[4];
+    Strongroom__MemberInfo members[4];
+    Strongroom__MemberInfo *pointers[4];
     uint8_t hash[SR_TOKEN_HASH_BYTES];
-    Strongroom__ClusterRecord record;
+    Strongroom__Membership record;
 };
 
 static const char token[] = "0123456789abcdef";
@@ -33,10 +33,10 @@ static void make_record(struct record *made)
     static const char *const names[] = {"n1", "n2", "n3", ""};
     static const char *const zones[] = {"a", "b", "c", ""};
     static const char *const addresses[] = {"n1:1", "n2:1", "n3:1", "10.0.0.4:1"};
-    strongroom__cluster_record__init(&made->record);
+    strongroom__membership__init(&made->record);
     for (size_t i = 0; i < 4; i++) {
-        Strongroom__MemberRecord *member = &made->members[i];
-        strongroom__member_record__init(member);
+        Strongroom__MemberInfo *member = &made->members[i];
+        strongroom__member_info__init(member);
         member->id = 10 + i;
         member->name = (char *)(uintptr_t)names[i];
         member->zone = (char *)(uintptr_t)zones[i];
@@ -126,7 +126,7 @@ static void take(struct record *made, size_t at, const char *name, const char *z
                  const char *with)
 {
     const uint8_t key[SR_TOKEN_KEY_BYTES] = {1};
-    Strongroom__MemberRecord *place = &made->members[at];
+    Strongroom__MemberInfo *place = &made->members[at];
     sr_token_claim(key, with, strlen(with), made->hash);
     place->name = (char *)(uintptr_t)name;
     place->zone = (char *)(uintptr_t)zone;
@@ -182,7 +182,7 @@ static int set_up(void **state)
     strongroom__join_reply__init(&fixture->joined);
     fixture->joined.cluster_id = 99;
     fixture->joined.member_id = 12;
-    fixture->joined.record = &fixture->record.record;
+    fixture->joined.membership = &fixture->record.record;
     *state = fixture;
     return 0;
 }
@@ -250,7 +250,7 @@ static void an_identity_that_is_malformed_is_none(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_err err = {0};
-    Strongroom__MemberRecord *members = fixture->record.members;
+    Strongroom__MemberInfo *members = fixture->record.members;
     assert_int_equal(sr_joined_check(&fixture->joined, &err), SR_OK);
     members[0].peer_address = (char[]){"n1:1\n"};
     assert_int_equal(sr_joined_check(&fixture->joined, &err), SR_INVALID);

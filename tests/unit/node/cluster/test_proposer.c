@@ -30,8 +30,8 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
         strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
     assert_non_null(command);
     assert_true(command->origin == proposal->origin && command->sequence == proposal->sequence);
-    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_OFFSITE) {
-        assert_int_equal(command->offsite->renew->number, 9);
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP) {
+        assert_int_equal(command->backup->renew->number, 9);
     } else {
         assert_int_equal(command->cluster->remove, 7);
     }
@@ -100,9 +100,9 @@ static void nothing_happens_before_the_start_and_after_the_stop(void **state)
 /* A member that does not know it would have to stop. */
 static void offsite_changes_wait_for_the_last_member(void **state)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteRenew renew = STRONGROOM__OFFSITE_RENEW__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_RENEW;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRenew renew = STRONGROOM__BACKUP_RENEW__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW;
     change.renew = &renew;
     renew.number = 9;
     sr_proposer_start(*state, some_consensus());

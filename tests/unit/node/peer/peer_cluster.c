@@ -273,8 +273,8 @@ static bool puppet_on_frame(void *arg, const struct sr_frame *frame)
     case STRONGROOM__ENVELOPE__MESSAGE_HELLO:
         puppet->hellos++;
         puppet->session = envelope->hello->session;
-        puppet->refusal_code = envelope->hello->refusal_code;
-        snprintf(puppet->refusal, sizeof(puppet->refusal), "%s", envelope->hello->refusal);
+        puppet->refusal_code = envelope->hello->rejection_code;
+        snprintf(puppet->refusal, sizeof(puppet->refusal), "%s", envelope->hello->rejection);
         if (puppet->answers_hello) {
             puppet_answer(puppet, envelope->hello);
         }

@@ -74,7 +74,7 @@ struct puppet {
     unsigned pongs;
     unsigned others;
     char refusal[256];
-    Strongroom__Hello__Refusal refusal_code;
+    Strongroom__Hello__Rejection refusal_code;
     uint64_t compatible; /* in its hello, as the next */
     uint64_t incarnation;
     uint64_t session;

@@ -39,7 +39,7 @@ static void echo(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose pur
     struct sr_frame frame;
     atomic_store(&server->member, member);
     atomic_store(&server->has_name, sr_bulk_has_dns_name(bulk, "node-2"));
-    assert_true(member == 0 || purpose == STRONGROOM__HELLO__PURPOSE__IMAGE);
+    assert_true(member == 0 || purpose == STRONGROOM__HELLO__PURPOSE__SNAPSHOT);
     atomic_fetch_add(&server->served, 1);
     while (sr_bulk_receive(bulk, &frame, &err) == SR_OK &&
            sr_bulk_send(bulk, frame.envelope, frame.payload, &err) == SR_OK) {
@@ -122,7 +122,7 @@ static struct sr_bulk_options to_first(const struct server *server,
                                     .target = ID_OF(0),
                                     .target_name = "node-1",
                                     .address = server->cluster.addresses[0],
-                                    .purpose = STRONGROOM__HELLO__PURPOSE__IMAGE,
+                                    .purpose = STRONGROOM__HELLO__PURPOSE__SNAPSHOT,
                                     .tls = files,
                                     .stop = &never};
 }

@@ -119,7 +119,7 @@ static void set_incompatible(Strongroom__Hello *hello)
 }
 
 static void refuse_hello(struct cluster *cluster, void (*spoil)(Strongroom__Hello *hello),
-                         Strongroom__Hello__Refusal code, const char *reason)
+                         Strongroom__Hello__Rejection code, const char *reason)
 {
     struct puppet puppet = {0};
     puppet_connect(cluster, &puppet, 0, "node-2");

@@ -161,7 +161,7 @@ static struct world *world_of(void *arg)
 static void on_bulk(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,
                     uint64_t member)
 {
-    assert_int_equal(purpose, STRONGROOM__HELLO__PURPOSE__IMAGE);
+    assert_int_equal(purpose, STRONGROOM__HELLO__PURPOSE__SNAPSHOT);
     assert_int_equal(member, TARGET_ID);
     sr_snapshot_sender_serve(world_of(arg)->sender, bulk, member);
 }

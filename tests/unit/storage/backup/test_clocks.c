@@ -162,7 +162,7 @@ static void test_right_clocks_are_believed(void **state)
 /* What `snapshot status` says; returns whether it is any time. */
 static bool expect_what_is_promised(struct world *world)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     struct sr_backup_window window;
     assert_true(sr_backup_window(record, world->target.name, &window));
     for (uint64_t ms = window.from_ms; ms > 0 && ms <= window.until_ms;
@@ -254,11 +254,11 @@ static void test_changes_that_follow_a_snapshot_contradict_it(void **state)
 static void fail_drill(struct world *world, size_t at)
 {
     static char reason[] = "it does not fit";
-    Strongroom__OffsiteRecord *record = world_record(world);
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteProven proven = STRONGROOM__OFFSITE_PROVEN__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PROVEN;
-    change.proven = &proven;
+    Strongroom__BackupCatalog *record = world_record(world);
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRestoreTest proven = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
+    change.restore_test = &proven;
     proven.target = record->entry[at]->target;
     proven.sequence = record->entry[at]->sequence;
     proven.archive_id = record->entry[at]->archive_id;
@@ -271,13 +271,13 @@ static void fail_drill(struct world *world, size_t at)
 /* The catalogue does not rely on the changes that are there: some of them were missing. */
 static void forget_changes(struct world *world)
 {
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsiteMissing missing = STRONGROOM__OFFSITE_MISSING__INIT;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_MISSING;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupMissing missing = STRONGROOM__BACKUP_MISSING__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING;
     change.missing = &missing;
     missing.target = world->target.name;
     missing.now_ms = world->now_ms;
-    missing.changes_until = sr_store_revision(world->fixture.store);
+    missing.incremental_until = sr_store_revision(world->fixture.store);
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
 }
 

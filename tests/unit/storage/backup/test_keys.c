@@ -6,7 +6,7 @@
 
 static size_t snapshots(struct world *world)
 {
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     size_t count = record->n_entry;
     world_record_free(record);
     return count;
@@ -90,7 +90,7 @@ static void test_a_cluster_of_mixed_versions_waits_with_it(void **state)
         world_restart(world, number);
     }
     world_run(world, 10 * MINUTE, SECOND);
-    Strongroom__OffsiteRecord *record = world_record(world);
+    Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     for (size_t i = 0; i < record->n_chain; i++) {
         assert_int_equal(record->chain[i]->keys.len, 0);

@@ -104,8 +104,8 @@ static void fill(struct sr_manifest_builder *draft, uint64_t sequence, const str
     draft->manifest.member_id = 7;
     draft->manifest.target = target;
     draft->manifest.region = region;
-    draft->manifest.begun_ms = 1000;
-    draft->manifest.ended_ms = 2000;
+    draft->manifest.started_ms = 1000;
+    draft->manifest.finished_ms = 2000;
 }
 
 static struct file signed_by(const struct sr_backup_secret *secret,
@@ -211,7 +211,7 @@ static void what_is_signed_is_read_again(void **state)
     assert_int_equal(said->term, 3);
     assert_int_equal(said->compact_revision, 20);
     assert_int_equal(said->newest_change_ms, 900);
-    assert_memory_equal(said->archive_kek_id.data, world.secret->wrapping_key_id, 8);
+    assert_memory_equal(said->wrapping_key_id.data, world.secret->wrapping_key_id, 8);
     assert_memory_equal(said->recovery_key_ids[0].data, world.recovery->public_half.id, 8);
     assert_int_equal(said->state_hash.data[0], 0x5e);
     sr_manifest_free(manifest);
@@ -441,7 +441,7 @@ static void an_impossible_one_is_refused(void **state)
             manifest->content_hash.len = 0;
             break;
         case 8:
-            manifest->archive_kek_id.len = 0;
+            manifest->wrapping_key_id.len = 0;
             manifest->n_recovery_key_ids = 0;
             break;
         case 9:
@@ -454,7 +454,7 @@ static void an_impossible_one_is_refused(void **state)
             manifest->since_revision = 1; /* a full one */
             break;
         case 12:
-            manifest->ended_ms = 999;
+            manifest->finished_ms = 999;
             break;
         case 13:
             manifest->size = UINT64_MAX; /* so large that it has no groups at all */
@@ -818,29 +818,29 @@ enum { KEYS = 4 };
 struct heir {
     struct sr_backup_secret *secrets[KEYS];
     uint8_t signatures[KEYS][SR_SIGNATURE_BYTES];
-    Strongroom__OffsiteFormer former[KEYS];
-    Strongroom__OffsiteFormer *list[KEYS];
-    Strongroom__OffsiteRecord record;
+    Strongroom__BackupRetiredKey former[KEYS];
+    Strongroom__BackupRetiredKey *list[KEYS];
+    Strongroom__BackupCatalog record;
 };
 
 static void heir_open(struct heir *heir)
 {
     struct sr_err err = {0};
-    strongroom__offsite_record__init(&heir->record);
+    strongroom__backup_catalog__init(&heir->record);
     for (size_t i = 0; i < KEYS; i++) {
         good(sr_backup_secret_generate(&heir->secrets[i], &err), &err);
     }
     for (size_t i = 0; i + 1 < KEYS; i++) {
-        Strongroom__OffsiteFormer *former = heir->list[i] = &heir->former[i];
+        Strongroom__BackupRetiredKey *former = heir->list[i] = &heir->former[i];
         good(sr_rotation_chain_sign(heir->secrets[i]->signing_seed, heir->secrets[i + 1]->public_key,
                                 heir->signatures[i], &err),
              &err);
-        strongroom__offsite_former__init(former);
+        strongroom__backup_retired_key__init(former);
         former->public_key = (ProtobufCBinaryData){32, heir->secrets[i]->public_key};
         former->signature = (ProtobufCBinaryData){SR_SIGNATURE_BYTES, heir->signatures[i]};
     }
-    heir->record.former = heir->list;
-    heir->record.n_former = KEYS - 1;
+    heir->record.retired_keys = heir->list;
+    heir->record.n_retired_keys = KEYS - 1;
 }
 
 static struct sr_manifest *heir_signs(const struct heir *heir, size_t who)
@@ -861,7 +861,7 @@ static void keys_follow_each_other(void **state)
     heir_open(&heir);
     for (size_t who = 0; who < KEYS; who++) {
         struct sr_manifest *manifest = heir_signs(&heir, who);
-        assert_int_equal(manifest->body->n_former_keys, who);
+        assert_int_equal(manifest->body->n_retired_keys, who);
         for (size_t key = 0; key < KEYS; key++) {
             assert_int_equal(sr_signers_have(manifest, heir.secrets[key]->public_key), key < who);
         }
@@ -888,14 +888,14 @@ static void a_proof_is_of_who_may_prove(void **state)
     static char target[] = "elsewhere";
     static char prover[] = "drill-host";
     uint8_t keys[2][SR_SIGNING_BYTES];
-    Strongroom__Proof proof = STRONGROOM__PROOF__INIT;
-    Strongroom__Proof *read = NULL;
+    Strongroom__RestoreTestResult proof = STRONGROOM__RESTORE_TEST_RESULT__INIT;
+    Strongroom__RestoreTestResult *read = NULL;
     struct sr_buf file = {0};
     struct sr_err err = {0};
     proof.format = SR_MANIFEST_FORMAT;
     proof.cluster_id = CLUSTER;
     proof.target = target;
-    proof.prover = prover;
+    proof.tester = prover;
     proof.sequence = 7;
     proof.revision = 70;
     proof.archive_id = (ProtobufCBinaryData){16, world.info.header.id};
@@ -913,10 +913,10 @@ static void a_proof_is_of_who_may_prove(void **state)
     struct sr_bytes bytes = {file.data, file.size};
     good(sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 2, &read, &err),
          &err);
-    assert_string_equal(read->prover, "drill-host");
+    assert_string_equal(read->tester, "drill-host");
     assert_string_equal(read->reason, reason);
     assert_int_equal(read->sequence, 7);
-    strongroom__proof__free_unpacked(read, NULL);
+    strongroom__restore_test_result__free_unpacked(read, NULL);
     assert_int_equal(
         sr_test_result_open(bytes, CLUSTER, (const uint8_t(*)[SR_SIGNING_BYTES])keys, 1, &read, &err),
         SR_REJECTED);

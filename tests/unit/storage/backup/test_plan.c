@@ -535,7 +535,7 @@ static void test_changes_that_are_there_twice_hide_none(void **state)
     (void)state;
     memset(seed, 7, sizeof(seed));
     again->sequence = 99;
-    again->begun_ms = again->ended_ms = again->newest_change_ms = last_ms + MINUTE;
+    again->started_ms = again->finished_ms = again->newest_change_ms = last_ms + MINUTE;
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 99, again->until_revision,
                    SR_OBJECT_ARCHIVE, object);
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 99, again->until_revision,

@@ -127,9 +127,9 @@ static void test_many_removals_between_two_snapshots(void **state)
     ship_changes(world, 5);
     struct sr_restore_options wish = {.sequence = 1};
     struct sr_plan *plan = shipped_plan_ok(world, &wish);
-    assert_int_equal(plan->full[plan->full_count - 1]->body->n_former_keys, 41);
+    assert_int_equal(plan->full[plan->full_count - 1]->body->n_retired_keys, 41);
     assert_int_equal(sr_plan_last(plan)->body->kind, SR_ARCHIVE_INCREMENTAL);
-    assert_int_equal(sr_plan_last(plan)->body->n_former_keys, SR_INCREMENTAL_RETIRED_KEYS_MAX);
+    assert_int_equal(sr_plan_last(plan)->body->n_retired_keys, SR_INCREMENTAL_RETIRED_KEYS_MAX);
     sr_plan_free(plan);
     expect_all(world, NULL);
     world_close(world);
@@ -142,10 +142,10 @@ static void test_what_was_dropped_and_is_locked_is_offered(void **state)
     uint64_t first = 1;
     char names[2][SR_OBJECT_NAME_BYTES_MAX];
     struct sr_buf files[2];
-    Strongroom__OffsiteChange change = STRONGROOM__OFFSITE_CHANGE__INIT;
-    Strongroom__OffsitePrune prune = STRONGROOM__OFFSITE_PRUNE__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupPrune prune = STRONGROOM__BACKUP_PRUNE__INIT;
     (void)state;
-    change.change_case = STRONGROOM__OFFSITE_CHANGE__CHANGE_PRUNE;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_PRUNE;
     change.prune = &prune;
     prune.target = world->target.name;
     prune.sequence = &first;
@@ -340,7 +340,7 @@ static void test_another_successor(void **state)
     world_secret_of(0, old);
     world_secret_of(55, own);
     fixture_ok(sr_ed25519_public(own, key, &err), &err);
-    fixture_ok(sr_rotation_chain_sign(old, key, said->former_keys[0]->signature.data, &err), &err);
+    fixture_ok(sr_rotation_chain_sign(old, key, said->retired_keys[0]->signature.data, &err), &err);
     forge(world, said, 55, 99, all->revision + 1000);
     shipped_refused(world, &anything, SR_REJECTED, "--signed-by says which one is meant");
     expect_all(world, all->fingerprint);

@@ -212,7 +212,7 @@ static void the_clock_of_request_ids_is_restored(void **state)
     struct fixture *source = *state;
     struct fixture target;
     struct chain chain = {0};
-    Strongroom__MemberRecord *one = member(1, "a", true, 4);
+    Strongroom__MemberInfo *one = member(1, "a", true, 4);
     uint64_t date_ms = 1000000;
     uint64_t id = 0;
     (void)apply(source, init_members(1, &one));

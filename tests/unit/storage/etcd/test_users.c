@@ -20,16 +20,16 @@ static int put_bytes(void *arg, struct sr_bytes data, struct sr_err *err)
     return SR_OK;
 }
 
-static struct sr_buf pack(const Strongroom__UsersRecord *record)
+static struct sr_buf pack(const Strongroom__AuthState *record)
 {
     struct sr_buf packed = {0};
-    size_t size = strongroom__users_record__get_packed_size(record);
-    (void)strongroom__users_record__pack(record, sr_buf_extend(&packed, size));
+    size_t size = strongroom__auth_state__get_packed_size(record);
+    (void)strongroom__auth_state__pack(record, sr_buf_extend(&packed, size));
     return packed;
 }
 
 /* Write @record as etcd has it, and read that into @ret. */
-static int through_etcd(const Strongroom__UsersRecord *record, struct sr_buf *ret,
+static int through_etcd(const Strongroom__AuthState *record, struct sr_buf *ret,
                         struct sr_err *err)
 {
     struct sr_buf file = {0};
@@ -62,12 +62,12 @@ static void users_come_back(void **state)
     char *roles[] = {role_name};
     char root[] = "root";
     char machine[] = "machine";
-    Strongroom__RoleRecord role = STRONGROOM__ROLE_RECORD__INIT;
-    Strongroom__UserRecord without = STRONGROOM__USER_RECORD__INIT;
-    Strongroom__UserRecord with = STRONGROOM__USER_RECORD__INIT;
-    Strongroom__RoleRecord *all_roles[] = {&role};
-    Strongroom__UserRecord *users[] = {&without, &with};
-    Strongroom__UsersRecord record = STRONGROOM__USERS_RECORD__INIT;
+    Strongroom__Role role = STRONGROOM__ROLE__INIT;
+    Strongroom__User without = STRONGROOM__USER__INIT;
+    Strongroom__User with = STRONGROOM__USER__INIT;
+    Strongroom__Role *all_roles[] = {&role};
+    Strongroom__User *users[] = {&without, &with};
+    Strongroom__AuthState record = STRONGROOM__AUTH_STATE__INIT;
     struct sr_buf found = {0};
     struct sr_err err = {0};
     (void)state;
@@ -79,7 +79,7 @@ static void users_come_back(void **state)
     with.name = root;
     with.hash = hash;
     record.epoch = 1;
-    record.revision = without.since = with.since = 9;
+    record.revision = without.password_revision = with.password_revision = 9;
     record.enabled = true;
     record.users = users;
     record.n_users = 2;
@@ -97,9 +97,9 @@ static void users_come_back(void **state)
 static void names_that_are_too_long_are_refused(void **state)
 {
     char name[SR_USER_NAME_BYTES_MAX + 2] = {0};
-    Strongroom__UserRecord user = STRONGROOM__USER_RECORD__INIT;
-    Strongroom__UserRecord *users[] = {&user};
-    Strongroom__UsersRecord record = STRONGROOM__USERS_RECORD__INIT;
+    Strongroom__User user = STRONGROOM__USER__INIT;
+    Strongroom__User *users[] = {&user};
+    Strongroom__AuthState record = STRONGROOM__AUTH_STATE__INIT;
     struct sr_buf found = {0};
     struct sr_err err = {0};
     (void)state;

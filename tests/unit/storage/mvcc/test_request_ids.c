@@ -277,7 +277,7 @@ static Strongroom__Command *dated(Strongroom__Command *command)
 /* A cluster whose members all know feature level 4. */
 static void act_at_four(struct fixture *fixture)
 {
-    Strongroom__MemberRecord *one = member(fixture->options.member_id, "a", true, 4);
+    Strongroom__MemberInfo *one = member(fixture->options.member_id, "a", true, 4);
     date_ms = UINT64_C(1800000000000);
     applied(fixture, dated(init_members(1, &one)));
 }

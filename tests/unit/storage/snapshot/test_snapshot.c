@@ -249,7 +249,7 @@ static void a_snapshot_goes_on_forgetting_where_its_source_was(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
-    Strongroom__MemberRecord *one = member(1, "a", true, 4);
+    Strongroom__MemberInfo *one = member(1, "a", true, 4);
     uint64_t date_ms = 1000000;
     (void)apply(source, init_members(1, &one));
     for (uint64_t id = 0; id < 2400; id++) { /* 20 minutes */

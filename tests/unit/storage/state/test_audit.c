@@ -178,7 +178,7 @@ static Strongroom__Command *pruning(struct sr_buf *mark, uint64_t member_id)
     Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE);
     Strongroom__V1__AuditPrune *wanted = commands_alloc(sizeof(*wanted));
     strongroom__v1__audit_prune__init(wanted);
-    wanted->mark = (ProtobufCBinaryData){
+    wanted->prune_record = (ProtobufCBinaryData){
         mark->size, memcpy(commands_alloc(mark->size), mark->data, mark->size)};
     wanted->member_id = member_id;
     command->audit->prune = wanted;
@@ -249,10 +249,10 @@ static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 
 static uint64_t expired_until(struct fixture *fixture)
 {
-    Strongroom__V1__AuditRecord *record = sr_store_audit(fixture->store);
+    Strongroom__V1__AuditState *record = sr_store_audit(fixture->store);
     struct sr_audit_mark mark = {0};
-    if (record->expiry_mark.len > 0) {
-        assert_int_equal(sr_audit_mark_open(record->expiry_mark, &mark, NULL), SR_OK);
+    if (record->expiry_record.len > 0) {
+        assert_int_equal(sr_audit_mark_open(record->expiry_record, &mark, NULL), SR_OK);
     }
     sr_audit_state_free(record);
     return mark.base.number;

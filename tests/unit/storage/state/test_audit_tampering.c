@@ -174,7 +174,7 @@ static int verify(const struct sr_buf *document, const struct sr_bytes *rows, en
 static int verify_signed(struct sr_audit_span span, const struct sr_bytes *rows,
                          enum witness witness, struct sr_err *err)
 {
-    Strongroom__V1__AuditProof said = STRONGROOM__V1__AUDIT_PROOF__INIT;
+    Strongroom__V1__AuditCheckpoint said = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT;
     Strongroom__V1__AuditLink link = STRONGROOM__V1__AUDIT_LINK__INIT;
     struct sr_buf document = {0};
     struct sr_buf mark = {0};
@@ -184,7 +184,7 @@ static int verify_signed(struct sr_audit_span span, const struct sr_bytes *rows,
     link.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, span.head.hash};
     said.links = (Strongroom__V1__AuditLink *[]){&link};
     said.n_links = 1;
-    said.mark = (ProtobufCBinaryData){mark.size, mark.data};
+    said.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
     fixture_ok(sr_audit_proof_sign(&said, fixture_master_key, &document, err), err);
     int status = verify(&document, rows, witness, err);
     sr_buf_close(&document);

@@ -33,10 +33,10 @@ static void the_first_secret_counts(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_backup_secret *secret = NULL;
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     Strongroom__Command *bad = init_backup(9);
     struct sr_err err = {0};
-    bad->offsite->init->secret.len--;
+    bad->backup->init->secret.len--;
     apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     applied(fixture, init_backup(3));
     applied(fixture, init_backup(4)); /* another leader's, too late */
@@ -46,8 +46,8 @@ static void the_first_secret_counts(void **state)
     assert_int_equal(secret->signing_seed[0], 3);
     assert_int_equal(secret->wrapping_key[31], 3);
     assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->archive_kek_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    assert_memory_equal(record->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
 }
 
@@ -56,7 +56,7 @@ static void after_a_removal_there_is_another_secret(void **state)
     struct fixture *fixture = *state;
     struct sr_backup_secret *before = NULL;
     struct sr_backup_secret *secret = NULL;
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     apply_fails(fixture, rotate_secret(4, 7), SR_API_BACKUP_NO_CATALOG);
     applied(fixture, init_backup(3));
@@ -75,20 +75,20 @@ static void after_a_removal_there_is_another_secret(void **state)
     assert_int_equal(secret->signing_seed[0], 4);
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->archive_kek_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
-    assert_int_equal(record->n_former, 1);
-    assert_memory_equal(record->former[0]->public_key.data, before->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->former[0]->archive_kek_id.data, before->wrapping_key_id, SR_KEY_ID_BYTES);
+    assert_memory_equal(record->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
+    assert_int_equal(record->n_retired_keys, 1);
+    assert_memory_equal(record->retired_keys[0]->public_key.data, before->public_key, SR_SIGNING_BYTES);
+    assert_memory_equal(record->retired_keys[0]->wrapping_key_id.data, before->wrapping_key_id, SR_KEY_ID_BYTES);
     assert_true(sr_backup_is_own_signer(record, before->public_key));
     assert_true(sr_backup_is_own_signer(record, secret->public_key));
     assert_false(sr_backup_is_own_signer(record, before->wrapping_key));
     assert_false(sr_backup_can_decrypt(record, record->entry[0]));
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     applied(fixture, claim("a", FULL, 5, 78));
     applied(fixture, complete(2, 10));
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_true(sr_backup_can_decrypt(record, record->entry[1]));
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     sr_backup_secret_free(before);
     sr_backup_secret_free(secret);
 }
@@ -97,22 +97,22 @@ static void after_a_removal_there_is_another_secret(void **state)
 static void only_so_many_former_secrets_are_known(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     applied(fixture, init_backup(3));
     for (uint64_t i = 1; i <= SR_BACKUP_RETIRED_KEYS_MAX + 1; i++) {
         Strongroom__Command *another = rotate_secret(4, i);
-        memcpy(another->offsite->reseal->secret.data, &i, sizeof(i));
+        memcpy(another->backup->rotate_secret->secret.data, &i, sizeof(i));
         applied(fixture, another);
     }
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     applied(fixture, rotate_secret(99, SR_BACKUP_RETIRED_KEYS_MAX + 2));
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_int_equal(record->n_former, SR_BACKUP_RETIRED_KEYS_MAX);
-    assert_memory_equal(record->former[SR_BACKUP_RETIRED_KEYS_MAX - 1]->public_key.data,
+    assert_int_equal(record->n_retired_keys, SR_BACKUP_RETIRED_KEYS_MAX);
+    assert_memory_equal(record->retired_keys[SR_BACKUP_RETIRED_KEYS_MAX - 1]->public_key.data,
                         secret->public_key, SR_SIGNING_BYTES);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
 }
 
@@ -147,15 +147,15 @@ static void the_secret_is_in_nothing_that_is_shown_or_stored(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__Command *command = init_backup(0xa7);
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     char path[128];
     applied(fixture, command);
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     uint8_t packed[1024];
-    size_t size = strongroom__offsite_record__pack(record, packed);
+    size_t size = strongroom__backup_catalog__pack(record, packed);
     assert_false(has_run(packed, size, 0xa7, 8));
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     fixture_flush(fixture);
     fixture_path(fixture, "data.mdb", path);
     struct sr_buf content = file_content(path);
@@ -240,7 +240,7 @@ static void a_watch_tells_an_abandoned_claim(void **state)
 {
     (void)state;
     struct sr_backup_watch watch = {0};
-    Strongroom__OffsiteClaim seen = STRONGROOM__OFFSITE_CLAIM__INIT;
+    Strongroom__BackupClaim seen = STRONGROOM__BACKUP_CLAIM__INIT;
     seen.number = 4;
     assert_false(sr_backup_watch_check(&watch, NULL, 500, 100));
     assert_false(sr_backup_watch_check(&watch, &seen, 1000, 100));
@@ -302,16 +302,16 @@ static void a_shipment_is_checked(void **state)
     Strongroom__Command *bad = complete(1, 9);
     applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 1));
-    bad->offsite->complete->archive_id.len--;
+    bad->backup->complete->archive_id.len--;
     apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     bad = complete(1, 9);
-    bad->offsite->complete->manifest_sha256.len--;
+    bad->backup->complete->manifest_sha256.len--;
     apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     bad = complete(1, 9);
-    bad->offsite->complete->state_hash.len--;
+    bad->backup->complete->state_hash.len--;
     apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     bad = complete(1, 9);
-    bad->offsite->complete->size = 0;
+    bad->backup->complete->size = 0;
     apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     apply_fails(fixture, complete(1, 0), SR_API_BACKUP_INVALID);
     apply_fails(fixture, complete(2, 9), SR_API_BACKUP_CLAIM_LOST);
@@ -322,12 +322,12 @@ static void a_shipment_is_checked(void **state)
 static void an_entry_is_dated_on_request(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     applied(fixture, init_backup(3));
     for (uint64_t number = 1; number <= 2; number++) {
         Strongroom__Command *command = complete(number, 9);
-        command->offsite->complete->dates_entry = number == 2;
+        command->backup->complete->sets_entry_time = number == 2;
         applied(fixture, claim("a", FULL, 5, 1));
         applied(fixture, command);
     }
@@ -335,7 +335,7 @@ static void an_entry_is_dated_on_request(void **state)
     assert_int_equal(record->n_entry, 2);
     assert_int_equal(record->entry[0]->newest_change_ms, 0);
     assert_int_equal(record->entry[1]->newest_change_ms, 1900);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
 }
 
 static void a_failure_is_noted_until_the_next_success(void **state)
@@ -356,13 +356,13 @@ static void a_failure_is_noted_until_the_next_success(void **state)
     memcpy(reason + SR_BACKUP_REASON_BYTES_MAX - 1, "\xc3\xa9zz", 5);
     applied(fixture, claim("a", FULL, 5, 3));
     applied(fixture, fail_claim(3, reason));
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(strlen(record->chain[0]->failure), SR_BACKUP_REASON_BYTES_MAX - 1);
     assert_int_equal(record->chain[0]->failed, 2);
     assert_int_equal(record->chain[0]->failed_ms, 3000);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
 }
 
 /* ---- The catalogue ---- */
@@ -406,7 +406,7 @@ static void the_last_proven_one_is_not_pruned(void **state)
     applied(fixture, prune("a", 1, 7, 0)); /* they are not there any more */
     assert_catalog(fixture, "epoch 12: chain a/F claimed 3 last 3@30; chain b/F claimed 1 last"
                             " 1@10; entry a 2@20 proven; entry a 3@30; entry b 1@10;");
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(sr_backup_newest(record, "a", false)->sequence, 3);
@@ -417,17 +417,17 @@ static void the_last_proven_one_is_not_pruned(void **state)
     assert_int_equal(sr_backup_chain(record, "b", FULL)->last_sequence, 1);
     assert_null(sr_backup_chain(record, "b", INCREMENTAL));
     assert_null(sr_backup_claim(record, "a", FULL));
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
 }
 
 static Strongroom__Command *place(uint64_t number, uint64_t id, uint64_t after)
 {
-    Strongroom__Command *command = backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE_PLACE);
-    command->offsite->place = commands_alloc(sizeof(*command->offsite->place));
-    strongroom__offsite_place__init(command->offsite->place);
-    command->offsite->place->number = number;
-    command->offsite->place->place = id;
-    command->offsite->place->after_sequence = after;
+    Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX);
+    command->backup->set_prefix = commands_alloc(sizeof(*command->backup->set_prefix));
+    strongroom__backup_set_prefix__init(command->backup->set_prefix);
+    command->backup->set_prefix->number = number;
+    command->backup->set_prefix->prefix_id = id;
+    command->backup->set_prefix->after_sequence = after;
     return command;
 }
 
@@ -435,7 +435,7 @@ static Strongroom__Command *place(uint64_t number, uint64_t id, uint64_t after)
 static void a_chain_begins_where_its_claimant_says(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__OffsiteRecord *record = NULL;
+    Strongroom__BackupCatalog *record = NULL;
     struct sr_err err = {0};
     (void)applied(fixture, init_backup(1));
     (void)applied(fixture, claim("far", FULL, 1, 11));
@@ -445,7 +445,7 @@ static void a_chain_begins_where_its_claimant_says(void **state)
     fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
     assert_int_equal(sr_backup_prefix_id(record, "far", FIXTURE_CLUSTER), 5);
     assert_int_equal(sr_backup_claim(record, "far", FULL)->sequence, 8);
-    strongroom__offsite_record__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(record, NULL);
     (void)applied(fixture, complete(1, 3));
     (void)applied(fixture, claim("far", FULL, 1, 12));
     apply_fails(fixture, place(2, 6, 0), SR_API_BACKUP_INVALID);
@@ -577,7 +577,7 @@ static void two_nodes_come_to_the_same(void **state)
         enum sr_api_error error = outcomes.list[0].error;
         fixture_ok(apply_batch(&other, &batch, &err), &err);
         assert_int_equal(outcomes.list[0].error, error);
-        good += error == SR_API_NONE && command->offsite != NULL;
+        good += error == SR_API_NONE && command->backup != NULL;
         sr_buf_close(&batch);
         if (i % 50 == 0) {
             fixture_flush(&other);
@@ -780,7 +780,7 @@ static void a_date_needs_its_level(void **state)
     fixture_open(fixture);
     applied(fixture, init_backup(3));
     applied(fixture, claim("a", FULL, 5, 1));
-    command->offsite->complete->dates_entry = true;
+    command->backup->complete->sets_entry_time = true;
     batch_add(&batch, command);
     assert_int_equal(apply_batch(fixture, &batch, &err), SR_FORMAT);
     assert_non_null(strstr(err.text, "feature level 5"));
@@ -797,8 +797,8 @@ static void a_change_of_a_newer_version_is_not_half_understood(void **state)
     struct sr_buf batch = {0};
     struct sr_err err = {0};
     applied(fixture, init_backup(3));
-    command->offsite->claim->base.n_unknown_fields = 1;
-    command->offsite->claim->base.unknown_fields = &unknown;
+    command->backup->claim->base.n_unknown_fields = 1;
+    command->backup->claim->base.unknown_fields = &unknown;
     batch_add(&batch, command);
     assert_int_equal(apply_batch(fixture, &batch, &err), SR_FORMAT);
     assert_non_null(strstr(err.text, "does not know"));
@@ -810,7 +810,7 @@ static void a_change_that_says_nothing_has_no_effect(void **state)
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
     struct sr_err err = {0};
-    batch_add(&batch, backup_command(STRONGROOM__OFFSITE_CHANGE__CHANGE__NOT_SET));
+    batch_add(&batch, backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE__NOT_SET));
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
     assert_int_equal(outcomes.count, 0);
     sr_buf_close(&batch);

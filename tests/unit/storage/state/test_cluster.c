@@ -31,7 +31,7 @@ static void only_the_first_init_counts(void **state)
 static void an_init_is_checked_whole(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__MemberRecord *two[2] = {member(2, "a", true, 2), member(1, "b", true, 2)};
+    Strongroom__MemberInfo *two[2] = {member(2, "a", true, 2), member(1, "b", true, 2)};
     apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID); /* not by id */
     two[0] = member(1, "a", true, 2);
     apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID); /* an id twice */
@@ -43,7 +43,7 @@ static void an_init_is_checked_whole(void **state)
     apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID);
     two[1] = member(2, "Not a zone", true, 2);
     apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID);
-    Strongroom__MemberRecord *learner[1] = {member(1, "a", false, 2)};
+    Strongroom__MemberInfo *learner[1] = {member(1, "a", false, 2)};
     apply_fails(fixture, init_members(1, learner), SR_API_MEMBER_INVALID); /* nobody votes */
     apply_fails(fixture, init_members(0, NULL), SR_API_MEMBER_INVALID);
     apply_fails(fixture, init_voters(SR_MEMBERS_MAX + 1), SR_API_MEMBER_INVALID);
@@ -63,7 +63,7 @@ static void a_change_at_another_epoch_has_no_effect(void **state)
 static void a_member_is_added_in_its_place(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__MemberRecord *ends[2] = {member(1, "a", true, 2), member(9, "b", true, 2)};
+    Strongroom__MemberInfo *ends[2] = {member(1, "a", true, 2), member(9, "b", true, 2)};
     applied(fixture, init_members(2, ends));
     applied(fixture, add_member(unjoined_member(5, true)));
     Etcdserverpb__MemberAddResponse *response =
@@ -81,7 +81,7 @@ static void a_member_is_added_in_its_place(void **state)
 static void a_prepared_place_has_no_name_for_clients_until_it_is_taken(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__MemberRecord *place = member(4, "d", true, 0);
+    Strongroom__MemberInfo *place = member(4, "d", true, 0);
     uint8_t hash[SR_TOKEN_HASH_BYTES] = {1};
     place->token_hash = (ProtobufCBinaryData){sizeof(hash), hash};
     applied(fixture, init_voters(3));
@@ -103,10 +103,10 @@ static void a_place_is_claimed_once_and_only_in_its_name(void **state)
     applied(fixture, add_member(unjoined_member(4, false)));
     apply_fails(fixture, claim_member(member(5, "d", true, 2)), SR_API_MEMBER_NOT_FOUND);
     apply_fails(fixture, claim_member(member(4, "d", true, 0)), SR_API_MEMBER_INVALID);
-    Strongroom__MemberRecord *thief = member(4, "d", true, 2);
+    Strongroom__MemberInfo *thief = member(4, "d", true, 2);
     thief->name = text_of("n1");
     apply_fails(fixture, claim_member(thief), SR_API_MEMBER_NAME_EXISTS);
-    Strongroom__MemberRecord *taker = member(4, "d", true, 2);
+    Strongroom__MemberInfo *taker = member(4, "d", true, 2);
     taker->peer_address = text_of("elsewhere.example:1");
     applied(fixture, claim_member(taker));
     /* It votes only when somebody says so, and stands where it was told. */
@@ -119,8 +119,8 @@ static void a_claim_can_be_repeated_by_whoever_made_it(void **state)
 {
     struct fixture *fixture = *state;
     uint8_t hashes[2][SR_TOKEN_HASH_BYTES] = {{1}, {2}};
-    Strongroom__MemberRecord *mine = member(4, "d", true, 2);
-    Strongroom__MemberRecord *other = member(4, "d", true, 2);
+    Strongroom__MemberInfo *mine = member(4, "d", true, 2);
+    Strongroom__MemberInfo *other = member(4, "d", true, 2);
     mine->token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, hashes[0]};
     other->token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, hashes[1]};
     applied(fixture, init_voters(2));
@@ -139,7 +139,7 @@ static void a_claim_can_be_repeated_by_whoever_made_it(void **state)
 static void an_addition_is_refused(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__MemberRecord *bad = unjoined_member(4, true);
+    Strongroom__MemberInfo *bad = unjoined_member(4, true);
     applied(fixture, init_voters(3));
     apply_fails(fixture, add_member(unjoined_member(3, true)), SR_API_MEMBER_EXISTS);
     bad->peer_address = text_of("n1.example:2380");
@@ -230,12 +230,12 @@ static void a_member_publishes_what_it_is(void **state)
     applied(fixture, publish_member(member(1, "z", false, 3)));
     /* Whether it votes is not its own to say. */
     assert_membership(fixture, "epoch 2: 1 n1/z V3, 2 n2/b V2");
-    Strongroom__MemberRecord *renamed = member(1, "z", true, 3);
+    Strongroom__MemberInfo *renamed = member(1, "z", true, 3);
     renamed->name = text_of("other");
     apply_fails(fixture, publish_member(renamed), SR_API_MEMBER_INVALID);
     apply_fails(fixture, publish_member(member(1, "z", true, 0)), SR_API_MEMBER_INVALID);
     apply_fails(fixture, publish_member(member(7, "z", true, 2)), SR_API_MEMBER_NOT_FOUND);
-    Strongroom__MemberRecord *moved = member(1, "z", true, 3);
+    Strongroom__MemberInfo *moved = member(1, "z", true, 3);
     moved->client_urls[0] = text_of("https://new.example:2379");
     applied(fixture, publish_member(moved));
     assert_true(sr_store_membership_epoch(fixture->store) == 3);
@@ -243,17 +243,17 @@ static void a_member_publishes_what_it_is(void **state)
 
 static uint64_t recorded_incarnation(struct fixture *fixture, uint64_t id)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     uint64_t found = 0;
     assert_int_equal(sr_store_membership(fixture->store, &record, NULL), SR_OK);
     for (size_t i = 0; i < record->n_members; i++) {
         found = record->members[i]->id == id ? record->members[i]->incarnation : found;
     }
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     return found;
 }
 
-static Strongroom__MemberRecord *with_incarnation(Strongroom__MemberRecord *of,
+static Strongroom__MemberInfo *with_incarnation(Strongroom__MemberInfo *of,
                                                   uint64_t incarnation)
 {
     of->incarnation = incarnation;
@@ -278,9 +278,9 @@ static void a_member_has_one_data_directory_for_ever(void **state)
                 SR_API_MEMBER_INVALID);
 }
 
-static Strongroom__ClusterRecord *record_of(struct fixture *fixture)
+static Strongroom__Membership *record_of(struct fixture *fixture)
 {
-    Strongroom__ClusterRecord *record = NULL;
+    Strongroom__Membership *record = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_membership(fixture->store, &record, &err), &err);
     return record;
@@ -302,13 +302,13 @@ static void who_leaves_can_still_be_found(void **state)
     assert_int_equal(response->n_members, 1);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    Strongroom__ClusterRecord *record = record_of(fixture);
+    Strongroom__Membership *record = record_of(fixture);
     assert_int_equal(record->n_members, 1);
     assert_int_equal(record->n_leaving, 1);
     assert_int_equal(record->leaving[0]->id, 3);
     assert_string_equal(record->leaving[0]->name, "n3");
     assert_true(record->leaving[0]->peer_address[0] != 0);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static void only_the_last_who_left_are_kept(void **state)
@@ -320,11 +320,11 @@ static void only_the_last_who_left_are_kept(void **state)
         applied(fixture, publish_member(member(id, "b", true, 4)));
         applied(fixture, remove_and_keep(id));
     }
-    Strongroom__ClusterRecord *record = record_of(fixture);
+    Strongroom__Membership *record = record_of(fixture);
     assert_int_equal(record->n_leaving, SR_MEMBERS_MAX);
     assert_int_equal(record->leaving[0]->id, 101);
     assert_int_equal(record->leaving[SR_MEMBERS_MAX - 1]->id, 100 + SR_MEMBERS_MAX);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static void old_removed_ids_make_room(void **state)
@@ -335,11 +335,11 @@ static void old_removed_ids_make_room(void **state)
         applied(fixture, add_member(unjoined_member(id, true)));
         applied(fixture, remove_member(id));
     }
-    Strongroom__ClusterRecord *record = record_of(fixture);
+    Strongroom__Membership *record = record_of(fixture);
     assert_int_equal(record->n_removed, SR_REMOVED_MAX);
     assert_int_equal(record->removed[0], 102);
     assert_int_equal(record->removed[SR_REMOVED_MAX - 1], 100 + SR_REMOVED_MAX + 1);
-    strongroom__cluster_record__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(record, NULL);
     fixture_flush(fixture);
     fixture_reopen(fixture);
     apply_fails(fixture, add_member(unjoined_member(102, true)), SR_API_MEMBER_REMOVED);
@@ -439,7 +439,7 @@ static void an_alarm_is_not_remembered_as_an_answer(void **state)
 static void the_accused_member_knows(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__MemberRecord *two[2] = {member(FIXTURE_MEMBER, "a", true, 2),
+    Strongroom__MemberInfo *two[2] = {member(FIXTURE_MEMBER, "a", true, 2),
                                         member(0xa2, "b", true, 2)};
     applied(fixture, init_members(2, two));
     applied(fixture, raise_alarm(FIXTURE_MEMBER, CORRUPT));

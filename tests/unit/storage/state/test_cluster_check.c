@@ -12,17 +12,17 @@
 enum { NO_SPACE = 1, CORRUPT = 2, UNKNOWN = 3 };
 
 /* A good one: two voters, a place that waits, an alarm, an id that was removed. */
-static Strongroom__MemberRecord a, b, c;
-static Strongroom__MemberRecord *members[SR_MEMBERS_MAX + 1];
-static Strongroom__AlarmRecord full, worse;
-static Strongroom__AlarmRecord *alarms[SR_ALARMS_MAX + 1];
+static Strongroom__MemberInfo a, b, c;
+static Strongroom__MemberInfo *members[SR_MEMBERS_MAX + 1];
+static Strongroom__AlarmInfo full, worse;
+static Strongroom__AlarmInfo *alarms[SR_ALARMS_MAX + 1];
 static uint64_t removed[SR_REMOVED_MAX + 1];
 static char *urls[] = {(char *)(uintptr_t) "https://a:1"};
-static Strongroom__ClusterRecord record;
+static Strongroom__Membership record;
 
-static Strongroom__MemberRecord member(uint64_t id, const char *name, const char *address)
+static Strongroom__MemberInfo member(uint64_t id, const char *name, const char *address)
 {
-    Strongroom__MemberRecord made = STRONGROOM__MEMBER_RECORD__INIT;
+    Strongroom__MemberInfo made = STRONGROOM__MEMBER_INFO__INIT;
     made.id = id;
     made.name = made.zone = (char *)(uintptr_t)name;
     made.peer_address = (char *)(uintptr_t)address;
@@ -33,8 +33,8 @@ static Strongroom__MemberRecord member(uint64_t id, const char *name, const char
     return made;
 }
 
-static Strongroom__MemberRecord gone;
-static Strongroom__MemberRecord *leaving[SR_MEMBERS_MAX + 1];
+static Strongroom__MemberInfo gone;
+static Strongroom__MemberInfo *leaving[SR_MEMBERS_MAX + 1];
 
 static int set_up(void **state)
 {
@@ -44,12 +44,12 @@ static int set_up(void **state)
     c = member(3, "", "c:1");
     c.voter = false;
     c.feature_level = 0;
-    strongroom__alarm_record__init(&full);
+    strongroom__alarm_info__init(&full);
     full.member_id = 1;
     full.alarm = NO_SPACE;
     worse = full;
     worse.alarm = CORRUPT;
-    strongroom__cluster_record__init(&record);
+    strongroom__membership__init(&record);
     members[0] = &a;
     members[1] = &b;
     for (size_t i = 2; i <= SR_MEMBERS_MAX; i++) {
@@ -166,8 +166,8 @@ static int import(struct fixture *fixture)
 {
     struct sr_buf packed = {0};
     struct sr_err err = {0};
-    size_t size = strongroom__cluster_record__get_packed_size(&record);
-    strongroom__cluster_record__pack(&record, sr_buf_extend(&packed, size));
+    size_t size = strongroom__membership__get_packed_size(&record);
+    strongroom__membership__pack(&record, sr_buf_extend(&packed, size));
     int status =
         sr_system_record_import(fixture->store, SR_SYSTEM_MEMBERSHIP, (struct sr_bytes){packed.data, packed.size},
                        (struct sr_bytes){0}, &err);

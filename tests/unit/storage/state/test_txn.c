@@ -453,7 +453,7 @@ static const struct sr_outcome *apply_within(struct fixture *fixture,
                                              Etcdserverpb__TxnRequest *request, uint64_t work_max)
 {
     Strongroom__Command *command = txn(request);
-    command->txn_work_max = work_max;
+    command->txn_max_cost = work_max;
     return apply(fixture, command);
 }
 

@@ -120,7 +120,7 @@ static void permissions_are_replaced_and_taken_one_by_one(void **state)
     applied(fixture, give("r", READ, "a", "z"));
     applied(fixture, give("r", READ, "a", ""));
     applied(fixture, give("r", WRITE, "a", "z"));
-    const Strongroom__RoleRecord *role = sr_access_role(access_of(fixture), "r");
+    const Strongroom__Role *role = sr_access_role(access_of(fixture), "r");
     assert_int_equal(role->n_permissions, 3);
     assert_int_equal(role->permissions[0]->range_end.len, 0);
     assert_int_equal(role->permissions[1]->permtype, WRITE);
@@ -196,13 +196,13 @@ static void another_password_ends_what_is_on_its_way(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
-    uint64_t since = sr_access_user(access_of(fixture), "anna")->since;
+    uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
     Strongroom__Command *before = as("anna", put_text("a", "1"));
-    before->user->since = since;
+    before->user->password_revision = since;
     applied(fixture, before);
     applied(fixture, as("root", set_password("anna", "other")));
     before = as("anna", put_text("a", "2"));
-    before->user->since = since;
+    before->user->password_revision = since;
     apply_fails(fixture, before, SR_API_INVALID_TOKEN);
     applied(fixture, as("anna", put_text("a", "2"))); /* by certificate */
 }
@@ -277,7 +277,7 @@ static void a_login_makes_a_session(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
-    uint64_t since = sr_access_user(access_of(fixture), "anna")->since;
+    uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
     apply_fails(fixture, log_in("anna", since + 1, 1), SR_API_AUTHENTICATION_FAILED);
     apply_fails(fixture, log_in("nobody", since, 1), SR_API_AUTHENTICATION_FAILED);
     applied(fixture, at(5000, log_in("anna", since, 1)));
@@ -292,7 +292,7 @@ static void a_login_makes_a_session(void **state)
     assert_int_equal(session_of(fixture, 2)->used_ms, 6000);
     applied(fixture, as("root", set_password("anna", "other")));
     assert_null(session_of(fixture, 1));
-    since = sr_access_user(access_of(fixture), "anna")->since;
+    since = sr_access_user(access_of(fixture), "anna")->password_revision;
     applied(fixture, log_in("anna", since, 3));
     applied(fixture, as("root", disable_auth()));
     assert_null(session_of(fixture, 3));
@@ -303,8 +303,8 @@ static void the_oldest_sessions_make_room(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
-    uint64_t anna = sr_access_user(access_of(fixture), "anna")->since;
-    uint64_t root = sr_access_user(access_of(fixture), "root")->since;
+    uint64_t anna = sr_access_user(access_of(fixture), "anna")->password_revision;
+    uint64_t root = sr_access_user(access_of(fixture), "root")->password_revision;
     applied(fixture, log_in("root", root, 1000000));
     for (uint64_t i = 0; i <= SR_SESSIONS_OF_USER_MAX; i++) {
         applied(fixture, log_in("anna", anna, i));
@@ -321,7 +321,7 @@ static void sessions_that_are_long_over_are_forgotten(void **state)
     const uint64_t day_ms = 86400000;
     configure(fixture);
     applied(fixture, set_rules(0, 0));
-    uint64_t since = sr_access_user(access_of(fixture), "anna")->since;
+    uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
     applied(fixture, at(1000, log_in("anna", since, 1)));
     applied(fixture, at(day_ms, log_in("anna", since, 2)));
     assert_non_null(session_of(fixture, 1));
@@ -356,7 +356,7 @@ static void wrong_passwords_lock_a_user_out(void **state)
     applied(fixture, as("root", unlock_user("anna")));
     assert_false(sr_access_has_failed(access_of(fixture), "anna"));
     applied(fixture, at(15000, fail_login("anna")));
-    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->since, 1));
+    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
     assert_false(sr_access_has_failed(access_of(fixture), "anna"));
 }
 
@@ -370,7 +370,7 @@ static void all_of_it_survives_a_restart(void **state)
     int64_t revision = 0;
     uint64_t index = 0;
     configure(fixture);
-    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->since, 1));
+    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, 1));
     sr_store_state_hash(fixture->store, before, &revision, &index);
     fixture_flush(fixture);
     fixture_reopen(fixture);
@@ -401,7 +401,7 @@ static void backups_have_users_but_no_sessions(void **state)
     uint64_t token = UINT64_C(0x1122334455667788);
     struct sr_bytes hash = {(const uint8_t *)&token, sizeof(token)};
     configure(fixture);
-    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->since, token));
+    applied(fixture, log_in("anna", sr_access_user(access_of(fixture), "anna")->password_revision, token));
     fixture_flush(fixture);
     fixture_ok(sr_snapshot_reader_open(fixture->store, &reader, &err), &err);
     assert_true(first_chunk_has(reader, hash));
@@ -424,7 +424,7 @@ static void two_nodes_come_to_the_same(void **state)
     struct fixture *both[] = {fixture, &other};
     for (size_t i = 0; i < 2; i++) {
         configure(both[i]);
-        uint64_t since = sr_access_user(access_of(both[i]), "anna")->since;
+        uint64_t since = sr_access_user(access_of(both[i]), "anna")->password_revision;
         applied(both[i], at(1, set_rules(3, 1000)));
         applied(both[i], at(2, log_in("anna", since, 1)));
         applied(both[i], at(3, use_session(1, 9)));
